@@ -70,7 +70,7 @@ endforeach()
 # A seed of these replays dozens of moments, or runs two clusters.
 foreach(scenario stream stream_transactions stream_pauses stream_moves stream_files stream_modes
         stream_ap stream_disaster stream_clocks stream_store stream_deposed stream_reuse
-        sites sites_cut)
+        stream_rewound sites sites_cut sites_rewound)
   sim_test(${scenario} --seeds 1 --scenario sim/scenarios/${scenario}.txt)
 endforeach()
 # What once went wrong, with the draws of today.

@@ -51,6 +51,8 @@ constexpr Planted kPlanted[] = {
     {"moment_resumes_early", "stream_pauses"},
     {"replay_ignores_decision", "stream_transactions"},
     {"store_404_believed", "stream_reuse"},
+    {"backup_without_stamps", "stream_rewound"},
+    {"standby_stamps_ignored", "sites_rewound"},
     {"standby_applies_unstaged", "sites_cut"},
     {"promotion_keeps_revisions", "sites"},
     {"queue_ack_requeues", "broker"},

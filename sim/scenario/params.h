@@ -25,7 +25,8 @@ inline constexpr std::string_view kCores[] = {"all", "majority"};
 inline constexpr std::string_view kRosters[] = {"fixed", "changing", "disaster", "growing"};
 inline constexpr std::string_view kTrials[] = {"none", "ap",    "ap_connected", "bounded",
                                                "sync", "async", "files"};
-inline constexpr std::string_view kStreams[] = {"none", "store", "switch", "promote"};
+inline constexpr std::string_view kStreams[] = {"none",    "store",         "switch",
+                                                "promote", "store_rewound", "switch_rewound"};
 // `none`, and the words after `fault`, in the order of FaultSpec.
 inline constexpr std::string_view kFaultWords[] = {
     "none",    "partition", "crash",     "pause",   "disk",      "slow",   "full",

@@ -76,10 +76,10 @@ struct WorldSpec {
     std::string trial = "none";
     // Where the cluster's changes go (sim/world/stream). store: to a store, from which moments are
     // restored; switch: to a second site, which takes over and gives back; promote: the same, but
-    // the second site first takes over by force
+    // the second site first takes over by force. With _rewound, all disks first go back to a copy.
     std::string stream = "none";
 
-    bool has_second_site() const { return stream == "switch" || stream == "promote"; }
+    bool has_second_site() const { return stream.starts_with("switch") || stream == "promote"; }
 
     bool operator==(const WorldSpec&) const = default;
 };

@@ -94,6 +94,9 @@ public:
     // For an operator of nodes. A machine that is switched off stays down, also through heal().
     void switch_on(uint32_t machine);
     void switch_off(uint32_t machine);
+    // Restarts all machines, and copies their disks meanwhile. The result restarts them on the
+    // copy.
+    std::function<void()> copy_all_disks();
     // Where the nodes change, no fault ends one for good before this.
     void allow_harm() { may_harm_ = true; }
     bool faults_on() const { return faults_on_; }

@@ -174,6 +174,31 @@ void Cluster::do_harm(uint32_t i) {
     }
 }
 
+std::function<void()> Cluster::copy_all_disks() {
+    const auto while_off = [this](const std::function<void(Machine&, uint32_t)>& work) {
+        for (const uint32_t i : founders())
+            switch_off(i);
+        for (const uint32_t i : founders()) {
+            work(*machines_[i], i);
+            switch_on(i);
+        }
+    };
+    const auto copies = std::make_shared<std::map<uint32_t, Backup>>();
+    say("all disks are copied");
+    while_off([&copies](Machine& m, uint32_t i) {
+        (*copies)[i].image.assign(m.image);
+        (*copies)[i].engines = copy_of(m.engines);
+    });
+    return [this, while_off, copies, seen = std::tuple(leaders_, groups_, catalogues_)] {
+        say("all disks go back to their copy");
+        while_off([&copies](Machine& m, uint32_t i) {
+            m.image.assign((*copies)[i].image);
+            m.engines = copy_of((*copies)[i].engines);
+        });
+        std::tie(leaders_, groups_, catalogues_) = seen;
+    };
+}
+
 void Cluster::make_twin() {
     if (!wants_twin(profile_)) return;
     twin_ = std::make_unique<Machine>();

@@ -153,6 +153,7 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
     if (scenario.world.has_second_site())
         add_sites(sites, {"sites.switched", "sites.cancelled", "sites.cut", "sites.stale_read",
                           "sites.probed"});
+    if (scenario.world.stream.ends_with("_rewound")) sites.emplace_back("stream.rewound");
     if (scenario.world.stream == "promote") sites.emplace_back("sites.forced");
     if (scenario.world.trial == "ap")
         add_sites(sites, {"ap.sloppy", "ap.by_stand_in", "ap.unknown", "ap.refused_by_bound",

@@ -1,4 +1,5 @@
 """The cluster makes, checks and prunes its own backups, and another node takes that work over."""
+import datetime
 import json
 import random
 import shutil
@@ -110,6 +111,28 @@ def test_an_earlier_timeline_is_pruned_unless_it_has_gone_on_elsewhere(node, tmp
     poll(is_pruned, 60, "pruning")
     assert not files_in(store, f"backups/{ended}-*")
     assert wanted and all(path.exists() for path in [*wanted, last])
+
+
+@pytest.mark.cluster(nodes=1, options=QUICK)
+def test_idle_moments_wait_for_the_next_change(node, tmp_path):
+    def labels():
+        return [int(path.name.split("-")[2]) for path in files_in(store, "*/segments/*/*[0-9]")]
+
+    def moments():
+        return node.metric("asterias_stream_moments_total")
+
+    asterias(node, "backup", "schedule", store := tmp_path / "store", "--unencrypted")
+    asterias(node, "backup", "now")
+    first, enough = len(labels()) - 1, moments() + 50
+    poll(lambda: moments() >= enough, 120, "idle moments")
+    idle = labels()[first:]
+    assert all(later - earlier > 15_000 for earlier, later in zip(idle, idle[1:])), idle
+
+    node.call("SET", "late", 1)
+    poll(lambda: labels()[-1] > idle[-1], 60, "the next segment")
+    time = datetime.datetime.fromtimestamp(idle[0] / 1000 + 2, datetime.timezone.utc)
+    asterias(node, "restore", store, "--to", time, "--keyspace", "default", "--as", "idle")
+    assert node.call("GET", "idle:late") is None
 
 
 @pytest.mark.cluster(nodes=1)

@@ -1,4 +1,5 @@
 """A backup has the users and the certificate authority, and a restore locks no operator out."""
+import datetime
 import re
 
 import _s3
@@ -7,6 +8,8 @@ from _cli import REFUSED
 from _cluster import run
 from _resp import Error
 from _secure import Login, Operator, SecureCluster, text_of
+from _tap import poll
+from _tls import certificate
 from _users import add_user, close, logged_in, order, password_of
 
 pytestmark = pytest.mark.together
@@ -31,6 +34,21 @@ def saved(start_shared, scratch_directory):
     cluster.told = operator.tries("backup", "plain").stderr
     operator.does("backup", "sealed", "--passphrase-file", "passphrase")
     return cluster
+
+
+def test_a_moment_before_a_new_authority_has_the_old_one(saved, start_cluster, tmp_path):
+    old, new = (start_cluster(SecureCluster(nodes=1)).operator for _ in range(2))
+    store = (tmp_path / "store", "--passphrase-file", "passphrase")
+    old.does("backup", "schedule", *store)
+    old.does("backup", "now")
+    authority, before = old.does("profile", "authority"), datetime.datetime.now().astimezone()
+    backups = set(tmp_path.glob("store/stream/backups/*[0-9]"))
+    certificate(tmp_path / "next", "next", days=900)
+    files = ("--ca-cert", tmp_path / "next.crt", "--ca-key", tmp_path / "next.key")
+    old.does("secure", "authority", *files)
+    poll(lambda: set(tmp_path.glob("store/stream/backups/*[0-9]")) - backups, 60, "its backup")
+    new.does("restore", *store, "--to", before)
+    assert new.does("profile", "authority") == authority
 
 
 def test_applications_and_both_operators_log_in_after_a_restore(saved, start_cluster, tmp_path):

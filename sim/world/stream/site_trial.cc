@@ -52,7 +52,7 @@ bool SiteTrial::is_founded() {
         if (!is_busy(cluster_)) send(cluster_, std::bind_front(&SiteTrial::invite, this));
         return false;
     }
-    if (sites_[1].cluster) return follows(1);
+    if (sites_[1].cluster) return rewind_ ? follows_after_rewind() : follows(1);
     Cluster& second = *(sites_[1].cluster = &cluster_.add_second_site(token_));
     const LinkProfile link{.delay = draw_ms(1, 50), .jitter = draw_ms(0, 10)};
     for (const auto& near : cluster_.machines())
@@ -64,6 +64,27 @@ bool SiteTrial::is_founded() {
     rests_until_ = kNever;
     tick();
     return false;
+}
+
+bool SiteTrial::follows_after_rewind() {
+    has_followed_ |= follows(1);
+    if (!has_followed_ || !rewind_->advance()) return false;
+    if (sites_[0].status.diverged && sites_[1].status.diverged) repeat(Order::Follow, 1);
+    if (Cluster& standby = *sites_[1].cluster; standby.ready({0})) {
+        kv::Command both{.op = kv::Op::Batch};
+        for (const std::string_view key : {Rewind::kLost, Rewind::kKept})
+            both.batch.push_back({.op = kv::Op::Get, .keys = {Bytes::literal(key)}});
+        standby.process(0)->execute(
+            {.command = std::move(both), .stream = execute::StreamId(kProbeStreams + ++probes_)},
+            [this](const execute::Outcome& outcome) {
+                const auto& values = outcome.reply.items;
+                if (values.size() != 2 || values[1].kind != kv::Reply::Kind::Bulk) return;
+                has_kept_key_ = true;
+                if (values[0].kind == kv::Reply::Kind::Bulk)
+                    breach("the standby mixes two histories");
+            });
+    }
+    return has_kept_key_ && follows(1);
 }
 
 void SiteTrial::start() {

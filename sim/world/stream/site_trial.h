@@ -9,6 +9,8 @@
 // 4. In the end, the standby has all that the primary has. An old primary that has removed a group
 //    of the promoted moment cannot follow, and must say so.
 // 5. Over all changes of the primary, a key never gets an earlier ETag again, and revisions rise.
+// 6. After a Rewind, the standby never has both histories. It says that it has diverged, and
+//    follows again when it is told to.
 #pragma once
 
 #include <array>
@@ -56,6 +58,7 @@ private:
     port::Task<> look(size_t site, node::Node& node);
     port::Task<> order(Order what, node::Node& node);
 
+    bool follows_after_rewind();
     void tick();
     void probe_versions();
     void advance();
@@ -77,6 +80,7 @@ private:
     Stage stage_ = Stage::Resting;
     Duration stage_began_{}, rests_until_{}, next_order_{}, cut_until_{};
     bool wants_force_, second_writes_, is_cut_ = false, is_healed_ = false;
+    bool has_followed_ = false, has_kept_key_ = false;  // before and after a Rewind
     std::string token_;
     uint64_t probes_ = 0, revision_ = 0;  // the highest revision that a probe was told
     std::set<int64_t> versions_;          // that the key of the probes has had

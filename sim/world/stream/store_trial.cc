@@ -37,7 +37,7 @@ StoreTrial::StoreTrial(Cluster& cluster, const Profile& profile, Observations& s
 bool StoreTrial::is_founded() {
     if (!is_scheduled_ && !is_busy(cluster_))
         send(cluster_, std::bind_front(&StoreTrial::schedule, this));
-    return is_scheduled_;
+    return is_scheduled_ && (!rewind_ || rewind_->advance());
 }
 
 port::Task<> StoreTrial::schedule(node::Node& node) {
@@ -85,6 +85,8 @@ std::string StoreTrial::missing_at_end() {
     is_over_ = true;
     if (!store_->reused_name().empty())
         breach("the file " + store_->reused_name() + " was written with two contents");
+    if (rewind_ && !latest_.back().content.value_of(std::string(Rewind::kKept)))
+        breach("the last moment lacks the writes after the disks went back");
     if (store_->removed() > 0) count("stream.pruned");
     return {};
 }
@@ -120,7 +122,10 @@ port::Task<> StoreTrial::restore_latest(port::Shard& shard) {
     const stream::Moment& moment = restored->moment;
     if (!latest_.empty()) {
         const stream::Moment& before = latest_.back().moment;
-        if (moment.timeline != before.timeline) {
+        if (restored->timeline != latest_.back().timeline) {
+            if (moment.timeline == before.timeline &&
+                !(rewind_ && latest_.back().content.value_of(std::string(Rewind::kLost))))
+                breach("a timeline has begun without a cause, at " + name_of(moment));
             count("stream.new_timeline");
         } else if (moment.number <= before.number) {
             if (moment.number < before.number)
@@ -154,11 +159,12 @@ port::Task<> StoreTrial::restore_again(port::Shard& shard) {
     const stream::Moment wanted = latest_[chosen].moment;
     if (time_of(wanted.label_ms) + keep_ < now() + kLabelError) co_return;
     FaultyStore left = store_->frozen();
-    const auto restored = co_await restore(shard, left, {.to_ms = wanted.label_ms});
+    auto restored = co_await restore(shard, left, {.to_ms = wanted.label_ms});
     count("stream.restored_again");
     // Nodes that were given up may have gone on shipping, so two timelines can have this time.
-    const bool has_forked = latest_.front().moment.timeline != latest_.back().moment.timeline;
-    if (!restored && restored.error().code == Errc::Conflict && has_forked) co_return;
+    const bool has_forked = latest_.front().timeline != latest_.back().timeline;
+    if (!restored && restored.error().code == Errc::Conflict && has_forked)
+        restored = co_await restore(shard, left, {wanted.label_ms, latest_[chosen].timeline});
     if (!restored)
         breach(name_of(wanted) + " is no longer restorable: " + restored.error().describe());
     else if (restored->moment.label_ms != wanted.label_ms)
@@ -188,7 +194,7 @@ port::Task<Result<StoreTrial::Restore>> StoreTrial::restore(port::Shard& shard, 
     const auto engine = engine::open_mem(image, {.prng = prng_.split()}).value();
     const restore::Replayed replayed =
         CO_TRY(co_await restore::replay(reader, *engine, {.wish = wish}));
-    Restore made{replayed.moment, {}};
+    Restore made{replayed.moment, {}, replayed.timeline.id};
     const auto view = engine->snapshot();
     for (const catalogue::Keyspace* keyspace : restore::keyspaces_of(replayed.catalogue)) {
         std::vector<kv::Item> items;
@@ -213,6 +219,9 @@ void StoreTrial::take(const Restore& restored) {
     }
     for (const std::string& key : written_keys(seen_.recorder.history()))
         sighting.values[key] = restored.content.value_of(key);
+    if (rewind_ && restored.content.value_of(std::string(Rewind::kLost)) &&
+        restored.content.value_of(std::string(Rewind::kKept)))
+        breach(sighting.name + " mixes two histories");
     inspector_(restored.content, sighting.earliest, sighting.latest);
     cluster_.tell("restored " + sighting.name);
     count("stream.restored");

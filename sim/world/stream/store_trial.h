@@ -7,6 +7,7 @@
 // 3. Within the retention period, a moment stays restorable and keeps its content.
 // 4. A restore that meets the store's faults may fail, but returns nothing wrong.
 // 5. When the faults have ended, new moments become restorable again.
+// 6. After a Rewind, each moment is of one history, and the last one is of the new history.
 #pragma once
 
 #include "core/restore/choice.h"
@@ -32,6 +33,7 @@ private:
     struct Restore {
         stream::Moment moment;
         Restored content;
+        uint64_t timeline = 0;  // of the store
     };
 
     // The node, the shard and the store outlive these tasks.

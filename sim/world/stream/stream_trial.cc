@@ -19,6 +19,7 @@ std::unique_ptr<StreamTrial> StreamTrial::make(Cluster& cluster, const Profile& 
 
 StreamTrial::StreamTrial(Cluster& cluster, const Profile& profile, Observations& seen)
     : cluster_(cluster), profile_(profile), seen_(seen), prng_(cluster.prng().split()) {
+    if (profile.world.stream.ends_with("_rewound")) rewind_.emplace(cluster);
     Sizes sizes = cluster.sizes();
     sizes.moment_interval = draw_ms(100, 1000);
     // An outage of some seconds then leaves a gap. Busy clients would fill so small a limit between

@@ -7,6 +7,7 @@
 #include "sim/check/moments.h"
 #include "sim/world/client.h"
 #include "sim/world/cluster.h"
+#include "sim/world/stream/rewind.h"
 
 namespace asterias::sim {
 
@@ -64,6 +65,7 @@ protected:
     const Profile& profile_;
     Observations& seen_;
     Prng prng_;
+    std::optional<Rewind> rewind_;  // happens before the clients and the faults begin
 
 private:
     static port::Task<> counted(Errand errand, node::Node& node, uint64_t* open);

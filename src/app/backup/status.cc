@@ -8,16 +8,30 @@ namespace {
 
 std::string time_text(int64_t ms) { return utc_text(static_cast<uint64_t>(ms)); }
 
+std::vector<BackupPeriod> periods_of(const std::vector<backup::Gap>& gaps) {
+    std::vector<BackupPeriod> periods;
+    periods.reserve(gaps.size());
+    for (const backup::Gap& gap : gaps)
+        periods.push_back({gap.from_ms, gap.to_ms ? std::optional(gap.to_ms) : std::nullopt});
+    return periods;
+}
+
+std::string lines_about(const std::string& what, const std::vector<BackupPeriod>& periods) {
+    std::string text;
+    for (const BackupPeriod& period : periods)
+        text += what + ": from " + time_text(period.from_ms) +
+                (period.to_ms ? " to " + time_text(*period.to_ms) : " until now") + ".\n";
+    return text;
+}
+
 std::string moments_text(const BackupStatus& status) {
     if (!status.restorable) return "No moment can be restored yet.\n";
     const int64_t to_ms = status.restorable->to_ms.value_or(0);
     std::string text = "Restorable: from " + time_text(status.restorable->from_ms) + " to " +
                        time_text(to_ms) + ", which is " + backup::span_text(status.now_ms - to_ms) +
                        " ago.\n";
-    for (const BackupPeriod& gap : status.gaps)
-        text += "Gap: from " + time_text(gap.from_ms) +
-                (gap.to_ms ? " to " + time_text(*gap.to_ms) : " until now") + ".\n";
-    return text;
+    return text + lines_about("Gap", status.gaps) +
+           lines_about("Only with --inexact, because PostgreSQL did not answer", status.inexact);
 }
 
 std::string backups_text(const std::vector<ScheduledBackup>& backups) {
@@ -49,8 +63,8 @@ BackupStatus reply_of(const backup::Status& status) {
     if (progress.timeline.id != 0) reply.timeline = backup::text_of_timeline(progress.timeline.id);
     if (const int64_t from_ms = progress.restorable_from_ms(); from_ms != 0)
         reply.restorable = BackupPeriod{from_ms, progress.restorable_ms};
-    for (const backup::Gap& gap : progress.gaps)
-        reply.gaps.push_back({gap.from_ms, gap.to_ms ? std::optional(gap.to_ms) : std::nullopt});
+    reply.gaps = periods_of(progress.gaps);
+    reply.inexact = periods_of(progress.later.inexact);
     for (const backup::Summary& one : progress.summaries)
         reply.backups.push_back(
             {one.id, one.began_ms, one.finished_ms, one.bytes, one.read_bytes, !one.is_suspect});

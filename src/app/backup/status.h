@@ -30,6 +30,7 @@ struct BackupStatus {
     std::optional<std::string> timeline{};
     std::optional<BackupPeriod> restorable{};
     std::vector<BackupPeriod> gaps{};
+    std::vector<BackupPeriod> inexact{};  // a whole restore of these times needs --inexact
     std::vector<ScheduledBackup> backups{};
     std::optional<uint64_t> running_bytes{};  // that a running backup has read
     int64_t next_ms = 0;
@@ -37,8 +38,8 @@ struct BackupStatus {
     std::optional<std::string> delay{};
     std::vector<admin::Finding> findings{};
     JSON_FIELDS(scheduled, store, encrypted, every_ms, keep_ms, now_ms, shipper, timeline,
-                restorable, gaps, backups, running_bytes, next_ms, request, fulfilled, delay,
-                findings)
+                restorable, gaps, inexact, backups, running_bytes, next_ms, request, fulfilled,
+                delay, findings)
 };
 
 BackupStatus reply_of(const backup::Status& status);

@@ -134,7 +134,7 @@ std::vector<Operation> switching_operations() {
          .handler = answer_site,
          .print = print_site},
         {.name = "follow",
-         .help = "At the old primary, after a forced promotion: become the standby",
+         .help = "Copy the primary anew, after a forced promotion or at a diverged standby",
          .footer = "Example: asterias site follow --discard",
          .changes = true,
          .parameters = {site_flag("discard", "Delete the data of this site, and copy it again"),

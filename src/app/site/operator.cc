@@ -58,6 +58,7 @@ std::string site_text(const Site& status) {
     if (status.switch_failure) rows.push_back({"last switch", *status.switch_failure});
     if (status.waits_for) rows.push_back({"waits for", *status.waits_for});
     if (status.peer_may_write) rows.push_back({"warning", "the old primary may still take writes"});
+    if (status.diverged) rows.push_back({"warning", "the sites have different histories"});
     if (status.lacks_schedule)
         rows.push_back({"backups", "only the other site has a schedule, which rests at a standby"});
     return table_text(rows);
@@ -211,7 +212,7 @@ std::expected<int, int> follow_site(Invocation& call) {
                                 "site. Writes that only this site has are lost. Add --discard");
     TRY(call.learn_nodes());
     const Site before = TRY(ask_site(call));
-    if (before.role == "fenced")
+    if (before.role == "fenced" || (before.role == "standby" && before.diverged))
         TRY(confirm_loss(call, "Writes that only this site has will be lost."));
     TRY(call.ask());
     const Site status = TRY(await_phase(call, Phase::Following));

@@ -47,6 +47,15 @@ bool is_whole(const Base& base) {
            (base.chunks.empty() || base.chunks.front().from.empty());
 }
 
+template <typename T>
+Bytes encode_file(const T& value, size_t bytes_expected) {
+    wire::Writer out(bytes_expected + 20 * value.lineage.stamps.size());
+    out.u8(stream::kFormat);
+    members::write_member(out, value);
+    if (!value.lineage.stamps.empty()) members::write_member(out, value.lineage);
+    return out.take();
+}
+
 // Unlike stream::decode(), this refuses a file that ends between two members.
 template <typename T>
 Result<T> decode_file(const Bytes& bytes) {
@@ -57,6 +66,9 @@ Result<T> decode_file(const Bytes& bytes) {
     in.u8();
     T value;
     members::read_member(in, value);
+    if constexpr (requires { value.lineage; }) {
+        if (!in.at_end()) members::read_member(in, value.lineage);
+    }
     if (!in.ok()) return fail(Errc::Corrupt, "the file is cut short");
     return value;
 }
@@ -114,7 +126,7 @@ std::optional<Chunk> chunk_named(std::string_view file) {
     return file_of(hexadecimal(words[1]), chunk) == file ? std::optional(chunk) : std::nullopt;
 }
 
-Bytes encode(const Backup& backup) { return stream::encode(backup); }
+Bytes encode(const Backup& backup) { return encode_file(backup, 64); }
 
 Bytes encode(const Segment& segment) {
     size_t bytes = 64;
@@ -122,7 +134,7 @@ Bytes encode(const Segment& segment) {
         bytes += bytes_of(moment);
     for (const stream::Run& run : segment.runs)
         bytes += bytes_of(run);
-    return stream::encode(segment, bytes);
+    return encode_file(segment, bytes);
 }
 
 Bytes encode_rows(const std::vector<stream::Row>& rows) {

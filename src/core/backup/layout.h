@@ -12,7 +12,7 @@
 // 3. A segment has a moment only if it and segments with lower numbers have all entries of that
 //    moment that were ever shipped.
 // 4. Each shipper continues the numbers from the recorded progress, so several files may have one
-//    number, and their runs may overlap. A reader takes all of them. They never contradict.
+//    number, and their runs may overlap. A reader takes those of its own history (branches.h).
 // 5. Several segments are uploaded at once, so a sudden end may leave holes, and torn files, among
 //    the last ones. A missing number is a loss only if a Segment::stored_through has reached it.
 // Threading: values.
@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "core/stream/lineage.h"
 #include "core/stream/types.h"
 #include "wire/members.h"
 
@@ -50,7 +51,7 @@ struct Base {
 };
 
 // The history of one cluster in one store. A recovery or a promotion begins another one, and so
-// does a schedule that is switched on again.
+// do a schedule that is switched on again and a start from a copy of the disks.
 struct Timeline {
     uint64_t id = 0;      // random
     uint64_t parent = 0;  // the timeline that this cluster wrote before, or 0
@@ -73,6 +74,7 @@ struct Backup {
     uint64_t first_segment = 0;
     Bytes identity{};           // what a restore needs beyond the records, such as the CA's key
     std::vector<Base> bases{};  // ascending by group
+    stream::Lineage lineage{};  // follows the other members in the file, unless it is empty
     bool operator==(const Backup&) const = default;
     WIRE_FIELDS(timeline, id, is_full, began_ms, finished_ms, first_segment, identity, bases)
 
@@ -94,6 +96,7 @@ struct Segment {
     uint64_t stored_through = 0;  // all numbers up to this one were stored when it was made
     std::vector<stream::Moment> moments{};
     std::vector<stream::Run> runs{};  // those of one group are in the order of its log
+    stream::Lineage lineage{};        // as in Backup; its newest stamp covers this segment
     WIRE_FIELDS(name, stored_through, moments, runs)
 };
 
@@ -104,6 +107,8 @@ struct BackupName {
 
 inline constexpr std::string_view kBackupsFolder = "stream/backups";
 inline constexpr uint64_t kSegmentsOfFolder = 4096;
+// While no data changes, a segment has the moments of so long a time.
+inline constexpr int64_t kIdleSegmentMs = 20'000;
 
 // Returns the 16 hexadecimal digits by which names and operators know a timeline.
 std::string text_of_timeline(uint64_t timeline);

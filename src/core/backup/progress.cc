@@ -44,6 +44,19 @@ void Progress::note_moment(int64_t label_ms, bool is_restorable) {
     }
 }
 
+void Progress::note_exactness(int64_t label_ms, bool is_exact, int64_t least_ms) {
+    std::vector<Gap>& periods = later.inexact;
+    const bool was_exact = periods.empty() || periods.back().to_ms != 0;
+    if (was_exact == is_exact) return;
+    if (!is_exact)
+        periods.push_back({.from_ms = label_ms});
+    else if (label_ms - periods.back().from_ms < least_ms)
+        periods.pop_back();
+    else
+        periods.back().to_ms = label_ms;
+    if (periods.size() > kGapsListedMax) periods.erase(periods.begin());
+}
+
 // A backup that leaves the list stays in the store until the next listed one expires.
 void Progress::note_full_backup(const Summary& summary) {
     summaries.push_back(summary);
@@ -84,12 +97,19 @@ uint64_t Progress::expire(const Schedule& schedule, int64_t now_ms) {
     }
     if (kept.id == 0) return 0;
     std::erase_if(summaries, [&](const Summary& summary) { return summary.id < kept.id; });
-    std::erase_if(gaps, [&](const Gap& gap) { return gap.to_ms && gap.to_ms <= kept.finished_ms; });
+    const auto has_expired = [&](const Gap& gap) {
+        return gap.to_ms && gap.to_ms <= kept.finished_ms;
+    };
+    std::erase_if(gaps, has_expired);
+    std::erase_if(later.inexact, has_expired);
     return kept.id;
 }
 
 Progress progress_after(const Progress& before, const Schedule& schedule, Timeline timeline) {
-    Progress next{.timeline = timeline, .target = schedule.target, .since_ms = schedule.since_ms};
+    Progress next{.timeline = timeline,
+                  .target = schedule.target,
+                  .since_ms = schedule.since_ms,
+                  .shift = before.shift};
     if (before.timeline.id == 0 || before.target != schedule.target) return next;
     next.timeline.parent = before.timeline.id;
     if (before.timeline.cluster != timeline.cluster) return next;

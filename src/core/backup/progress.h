@@ -67,6 +67,13 @@ struct Progress {
                 moment_ms, restorable_ms, groups, gaps, last_id, backup, request, identity,
                 first_segment, summaries, verified, lost_segment, pruned, pruned_segment)
 
+    // A released message has members after a Progress, so these stand at the end of each record.
+    struct Later {
+        bool is_fork = false;        // the parent timeline has files of another history
+        std::vector<Gap> inexact{};  // periods whose moments lack the position of PostgreSQL
+        WIRE_FIELDS(is_fork, inexact)
+    } later{};
+
     bool is_for(const Schedule& schedule, const stream::Timeline& source) const;
     // Returns the newest full backup of which no loss is known, or null.
     const Summary* last_good() const;
@@ -77,11 +84,18 @@ struct Progress {
     int64_t next_backup_ms(const Schedule& schedule, int64_t now_ms) const;
 
     void note_moment(int64_t label_ms, bool is_restorable);
+    // Periods of less than `least_ms` are forgotten when they end.
+    void note_exactness(int64_t label_ms, bool is_exact, int64_t least_ms);
     void note_full_backup(const Summary& summary);
     void note_loss();
     // Forgets all that precedes the newest good backup that alone covers the retention period.
     // Returns that backup's ID, or 0 if no backup is so old yet.
     uint64_t expire(const Schedule& schedule, int64_t now_ms);
+};
+
+struct StoredProgress {
+    Progress progress{};
+    WIRE_FIELDS(progress, progress.later)
 };
 
 // Returns the record of a new timeline, which follows `before`.

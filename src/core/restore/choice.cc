@@ -14,6 +14,9 @@ using backup::SegmentName;
 constexpr ptrdiff_t kLaterSegmentsSearched = 3;
 // Far more than a sudden end leaves unusable.
 constexpr size_t kLastSegmentsSearched = 64;
+constexpr int64_t kSegmentDistanceMs = backup::kIdleSegmentMs * 3 / 2;
+// The nodes that a recovery has given up may ship for a while longer.
+constexpr int64_t kOverlapOfRecoveryMs = 60'000;
 
 // Leaves out the segments that only repeat the time of their predecessor.
 std::vector<SegmentName> with_moments(const History& history) {
@@ -66,7 +69,7 @@ std::string padded(int64_t number, size_t digits) {
 std::vector<Window> windows_of(const History& history) {
     std::vector<Window> windows;
     for (const int64_t label : restorable_labels(history)) {
-        if (windows.empty() || label - windows.back().to_ms > kDistanceMsMax)
+        if (windows.empty() || label - windows.back().to_ms > kSegmentDistanceMs)
             windows.push_back({label, label});
         windows.back().to_ms = label;
     }
@@ -92,9 +95,12 @@ Result<size_t> choose_timeline(const std::vector<History>& all, const Wish& wish
     }
     std::vector<size_t> left;
     for (const auto& [i, span] : covering) {
-        // A cluster may have gone on after a copy of its data was recovered elsewhere.
+        // A cluster may have gone on after a copy of its data was started elsewhere.
         const auto replaces = [&, i](size_t other) {
-            return continues(all[other], all[i]) && covering.at(other).to_ms >= span.to_ms;
+            const Window& next = covering.at(other);
+            const bool is_recovery = all[other].timeline.source != all[i].timeline.source;
+            return continues(all[other], all[i]) && next.to_ms >= span.to_ms &&
+                   span.to_ms <= next.from_ms + (is_recovery ? kOverlapOfRecoveryMs : 0);
         };
         const bool has_ended = !wish.to_ms || *wish.to_ms > span.to_ms;
         if (!has_ended || std::ranges::none_of(std::views::keys(covering), replaces))

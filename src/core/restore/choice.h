@@ -24,7 +24,8 @@ struct History {
     std::set<backup::SegmentName> segments{};
 };
 
-// Both ends are labels of moments, and no two moments between them are kDistanceMsMax apart.
+// Both ends are labels of moments, and no two segments between them are further apart than those of
+// an idle cluster.
 struct Window {
     int64_t from_ms = 0, to_ms = 0;
     bool operator==(const Window&) const = default;

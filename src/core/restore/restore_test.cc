@@ -75,6 +75,11 @@ TEST(Choice, ABranchDoesNotHideTheLaterMomentsOfItsParent) {
     EXPECT_EQ(choose_timeline(all, {}).error().code, Errc::Conflict);
 }
 
+TEST(Choice, ACloneThatHasWrittenLastDoesNotHideTheOriginal) {
+    const std::vector all{history_of(1, 7, {10, 20, 28}), history_of(2, 7, {20, 30})};
+    EXPECT_EQ(choose_timeline(all, {}).error().code, Errc::Conflict);
+}
+
 TEST(Coverage, ABaseCountsFromItsEndToTheLastRunThatConnects) {
     const GroupId group(2);
     Coverage coverage({.bases = {{group, LogIndex(5), LogIndex(8)}}});

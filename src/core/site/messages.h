@@ -6,6 +6,7 @@
 
 #include "core/site/state.h"
 #include "core/stream/codec.h"
+#include "core/stream/lineage.h"
 
 namespace asterias::site {
 
@@ -46,7 +47,10 @@ struct Greeting {
     std::string cluster_authority{};  // of a secured cluster, as PEM
     Progress progress{};
     bool has_schedule = false;  // of backups, even if it rests
-    WIRE_FIELDS(role, contact, cluster_authority, progress, has_schedule)
+    // These two come from a standby.
+    stream::Lineage seen{};      // the stamps of the data that it has
+    KeyspaceId next_keyspace{};  // it has used the IDs below this one
+    WIRE_FIELDS(role, contact, cluster_authority, progress, has_schedule, seen, next_keyspace)
 };
 
 // What the first catalogue of a standby takes from the primary.
@@ -71,18 +75,27 @@ struct StreamCall {
     uint64_t bytes = 0;
     stream::KeyRange range{};
     std::vector<stream::Position> positions{};
-    WIRE_FIELDS(group, index, bytes, range, positions)
+    stream::Lineage seen{};  // a primary without these stamps answers with Conflict
+    WIRE_FIELDS(group, index, bytes, range, positions, seen)
 };
 
 struct Moments {
     std::vector<stream::Moment> all{};
-    WIRE_FIELDS(all)
+    stream::Stamp stamp{};
+    WIRE_FIELDS(all, stamp)
+};
+
+struct StampedSlice {
+    stream::Slice slice{};
+    stream::Stamp stamp{};  // only if the slice is newer than the index that was asked for
+    WIRE_FIELDS(slice, stamp)
 };
 
 // stream::decode() calls these.
 bool is_well_formed(const Role& role);
 bool is_well_formed(const Greeting& greeting);
 bool is_well_formed(const Moments& moments);
+inline bool is_well_formed(const StampedSlice& rows) { return is_well_formed(rows.slice); }
 
 // A reply carries the code and the text of an error too, so that no status of a proxy can pass for
 // the primary's NotFound.

@@ -178,7 +178,9 @@ Result<State> promoted_by_force(State own) {
     return own;
 }
 
-Result<State> following_anew(State own) {
+Result<State> following_anew(State own, bool has_diverged) {
+    if (own.role.phase == Following && has_diverged)
+        own.role = first_of_epoch(Rejoining, own.role.epoch);
     const Phase phase = own.role.phase;
     if (phase == Rejoining || phase == Following) return own;
     if (phase == Fencing)

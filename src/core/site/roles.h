@@ -34,7 +34,7 @@ Result<State> with_invitation(State own, std::string invitation, WallTime now);
 Result<State> with_switch_wanted(State own);
 Result<State> with_switch_cancelled(State own);
 Result<State> promoted_by_force(State own);
-Result<State> following_anew(State own);
+Result<State> following_anew(State own, bool has_diverged = false);
 Result<State> without_peer(State own, bool force);
 
 // Returns the state in which `secret` is that of the pair. The first call of a standby spends the

@@ -24,5 +24,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     std::ignore = stream::decode<site::Fitness>(data);
     std::ignore = stream::decode<site::Founding>(data);
     std::ignore = stream::decode<site::Moments>(data);
+    std::ignore = stream::decode<site::StampedSlice>(data);
     return 0;
 }

@@ -53,9 +53,11 @@ struct State {
     // With has_late_copies: a switch was called off, and PostgreSQL may still be closed.
     bool has_closed_servers = false;
     bool peer_has_schedule = false;  // of backups, as of its last greeting
+    // Changes when a new copy of the primary is complete, in which revisions may have gone back.
+    uint64_t copy = 0;
     bool operator==(const State&) const = default;
     WIRE_FIELDS(role, peer_may_write, secret, invitation, invitation_expires_ms, peer, addresses,
-                authority, has_late_copies, has_closed_servers, peer_has_schedule)
+                authority, has_late_copies, has_closed_servers, peer_has_schedule, copy)
 
     bool is_paired() const { return !secret.empty(); }
     bool is_alone() const { return secret.empty() && invitation.empty(); }

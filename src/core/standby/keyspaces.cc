@@ -97,6 +97,15 @@ Keyspace adopted(const Catalogue& own, const Keyspace& here, const Keyspace& wan
     return k;
 }
 
+// A primary that was started from a copy of its disks may assign a number again. A group cannot
+// change its engine, and cannot become a copy of a ring.
+bool has_other_use(const Catalogue& own, const Keyspace& wanted) {
+    const Keyspace* here = own.find(wanted.id);
+    if (here && !here->name.starts_with("standby.") && here->facet() != wanted.facet()) return true;
+    return std::ranges::any_of(
+        wanted.ring.copies, [&own](const RingCopy& copy) { return own.find(copy.id) != nullptr; });
+}
+
 }  // namespace
 
 Bytes kept_of(Catalogue source) {
@@ -119,6 +128,11 @@ Result<Catalogue> with_groups_of(const Catalogue& own, const Catalogue& source,
     Catalogue next = own;
     next.next = std::max(own.next, source.next);
     for (const Keyspace& wanted : source.keyspaces) {
+        if (has_other_use(own, wanted))
+            return fail(Errc::Conflict,
+                        "this site has used the number of keyspace " + wanted.name +
+                            " for other data. Run asterias site remove at the primary, and set the "
+                            "standby up again on empty directories");
         if (!next.find(wanted.id)) {
             if (wanted.id < first_unused)
                 return fail(Errc::Conflict,

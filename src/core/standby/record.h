@@ -5,6 +5,7 @@
 #include <optional>
 #include <string_view>
 
+#include "core/stream/lineage.h"
 #include "core/stream/types.h"
 
 namespace asterias::standby {
@@ -33,13 +34,14 @@ struct Record {
     std::vector<Mark> marks{};
     Bytes fork{};                 // the result of the promotion
     std::vector<GroupId> late{};  // the groups that were down when the site began to take writes
+    stream::Lineage seen{};       // the primary's stamps, which cover all that is staged
 
     const Mark* mark_of(GroupId group) const {
         const auto found = std::ranges::find(marks, group, &Mark::group);
         return found == marks.end() ? nullptr : &*found;
     }
     WIRE_FIELDS(epoch, pairing, stage, first_unused, moment, catalogue, is_adopted, marks, fork,
-                late)
+                late, seen)
 };
 
 // After a planned switch, the closed groups of the old primary equal those of the new one at these

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "base/backoff.h"
+
 namespace asterias::backup {
 namespace {
 
@@ -102,6 +104,16 @@ port::Task<Result<>> check_segments(Shift& shift) {
         shift.note_loss("segment " + std::to_string(progress.lost_segment) + " in " + folder);
     }
     co_return Result<>{};
+}
+
+port::Task<> watch_history(Shift& shift) {
+    Backoff backoff(2 * shift.pace.segment, std::max(2 * shift.pace.segment, shift.pace.patrol));
+    for (Instant due = shift.access.now() + backoff.next(); shift.goes_on();) {
+        co_await shift.access.pause(shift.pace.retry);
+        if (shift.access.now() < due || !shift.goes_on()) continue;
+        std::ignore = co_await shift.check_history();  // the other tasks report a failing store
+        due = shift.access.now() + backoff.next();
+    }
 }
 
 }  // namespace asterias::backup

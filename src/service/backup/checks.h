@@ -15,4 +15,8 @@ port::Task<Result<>> check_chunks(Shift& shift);
 // Requires: there is such a backup, and no other one is being made.
 port::Task<Result<>> check_segments(Shift& shift);
 
+// Calls Shift::check_history() until the shift ends: often at first, because two copies of a
+// cluster that start together each find the store unchanged.
+port::Task<> watch_history(Shift& shift);
+
 }  // namespace asterias::backup

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "core/backup/branches.h"
 #include "service/backup/checks.h"
 #include "service/node/identity/keyspaces.h"
 
@@ -93,6 +94,7 @@ port::Task<> Maker::make(bool is_full) {
                .request = shift_.schedule.request,
                .began_ms = shipper_.newest_moment()->label_ms,
                .renewed_below = is_full ? shipper_.open_segment() : 0};
+    job_->chunks = chunk_numbers_of(shift_.progress.shift);
     bool is_verified = !is_full;
     for (co_await shift_.save(); shift_.goes_on();) {
         Result<> done;
@@ -102,6 +104,7 @@ port::Task<> Maker::make(bool is_full) {
         }
         is_verified = done.has_value();
         if (done) done = co_await read_groups();
+        if (done) done = co_await shift_.check_history();
         if (done) done = co_await wait_for_moment();
         auto identity = done ? shift_.keeper.identity(shift_.schedule.is_encrypted)
                              : std::unexpected(done.error());
@@ -187,7 +190,8 @@ port::Task<> Maker::publish(trust::Identity identity) {
                   .finished_ms = shipper_.stored_moment()->label_ms,
                   .first_segment = progress.stored_through,
                   .identity = trust::encode(identity),
-                  .bases = shift_.tracks.bases()};
+                  .bases = shift_.tracks.bases(),
+                  .lineage = shift_.lineage};
     // A group that is down keeps its old base, unless the store has lost the entries after it.
     std::erase_if(backup.bases,
                   [&](const Base& base) { return base.first_segment <= progress.lost_segment; });

@@ -29,6 +29,9 @@ port::Task<Result<>> remove_below(Shift& shift, std::string folder,
 // Returns the earlier timelines without a moment after `ms`. One may have gone on in another
 // cluster, if this one was recovered from a copy of that cluster's data.
 port::Task<Result<std::set<uint64_t>>> timelines_ended_by(Shift& shift, int64_t ms) {
+    // The original may be idle, and then stores its moments late.
+    if (shift.progress.timeline.source.parent != 0)
+        ms = std::min(ms, shift.progress.moment_ms - 2 * kIdleSegmentMs);
     const auto is_later = [ms](const auto& file) {
         const auto name = segment_named(file.first);
         return name && name->time_ms > ms;
@@ -47,6 +50,7 @@ port::Task<Result<std::set<uint64_t>>> timelines_ended_by(Shift& shift, int64_t 
 port::Task<Result<>> prune(Shift& shift, uint64_t kept_id) {
     Progress& progress = shift.progress;
     if (!co_await shift.save()) co_return Result<>{};
+    CO_TRY(co_await shift.check_history());
     const uint64_t timeline = progress.timeline.id;
     Result<Backup> kept = Backup();
     if (MUTANT(store_404_believed)) {

@@ -8,7 +8,7 @@ namespace {
 using admin::Finding;
 using admin::FindingCode;
 
-constexpr int64_t kBehindMs = 30'000;
+constexpr int64_t kBehindMs = 2 * kIdleSegmentMs;
 constexpr int64_t kOverdueGraceMs = 600'000;
 
 int64_t age_of(const Status& status, int64_t label_ms) {
@@ -37,6 +37,17 @@ void add_findings_of_backups(const Status& status, std::vector<Finding>& found) 
         found.emplace_back(FindingCode::BackupFirstRunning,
                            with_cause("the first scheduled backup has not finished yet", report),
                            "Wait for it, because nothing can be restored from it before then.");
+    if (const Timeline& own = report.progress.timeline;
+        report.progress.later.is_fork && status.now_ms - own.began_ms < status.schedule.keep_ms)
+        found.emplace_back(
+            FindingCode::BackupForked,
+            "timeline " + text_of_timeline(own.parent) +
+                " in the store has changes that this cluster lacks, because disks were put back"
+                " to a copy or machines were cloned. The backups continue in timeline " +
+                text_of_timeline(own.id),
+            "If this cluster is a clone, run asterias backup schedule --off here. Otherwise, "
+            "asterias restore --timeline reads the lost changes. This cluster does not prune "
+            "the earlier timelines, so delete them when they are no longer needed.");
     if (!summaries.empty() && summaries.back().is_suspect)
         found.emplace_back(FindingCode::BackupFilesLost,
                            "the store " + status.schedule.target +

@@ -23,7 +23,7 @@ struct Report {
     std::string inexact_server{};  // a PostgreSQL server without an exact position for a minute
     bool drops_changes = false;    // the shipper's journals did so while the store was failing
     WIRE_FIELDS(progress, shipper, store_trouble, delay, is_running, running_bytes, inexact_server,
-                drops_changes)
+                drops_changes, progress.later)
 };
 
 struct Status {

@@ -8,6 +8,7 @@
 #include "core/stream/codec.h"
 #include "core/stream/readers.h"
 #include "core/trust/trust.h"
+#include "service/backup/checks.h"
 #include "service/backup/maker.h"
 #include "service/backup/pruner.h"
 
@@ -131,6 +132,7 @@ port::Task<> Service::work(std::shared_ptr<Work> work) {
     tasks.push_back(to_end(work->shipper.record()));
     tasks.push_back(to_end(work->maker.run()));
     tasks.push_back(to_end(run_pruner(work->shift, work->shipper)));
+    tasks.push_back(to_end(watch_history(work->shift)));
     co_await access_.run_all(std::move(tasks));
 }
 

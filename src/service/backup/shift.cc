@@ -3,7 +3,10 @@
 #include <algorithm>
 
 #include "base/backoff.h"
+#include "base/mutant.h"
+#include "core/backup/branches.h"
 #include "core/stream/codec.h"
+#include "service/stream/system_keys.h"
 
 namespace asterias::backup {
 namespace {
@@ -12,44 +15,36 @@ constexpr Duration kFirstRetry = milliseconds(50);
 constexpr Duration kTroubleShownAfter = seconds(3);
 constexpr int kReadsOfMissingFile = 4;
 
-kv::Command on_progress(kv::Op op, int64_t number = 0) {
-    kv::Command command;
-    command.op = op;
-    command.number = number;
-    command.keys.push_back(Bytes::literal(kProgressKey));
-    return command;
-}
-
-kv::Command batch_of(kv::Command first, kv::Command second) {
-    kv::Command both;
-    both.op = kv::Op::Batch;
-    both.batch = {std::move(first), std::move(second)};
-    return both;
-}
-
 }  // namespace
 
 port::Task<Result<Recorded>> read_progress(node::ClusterAccess& access) {
-    kv::Command read = batch_of(on_progress(kv::Op::Version), on_progress(kv::Op::Get));
-    const auto outcome = co_await access.ask(kSystemGroup, std::move(read));
-    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
-    const kv::Reply& reply = outcome->reply;
-    if (reply.kind != kv::Reply::Kind::Array || reply.items.size() != 2)
-        co_return fail(Errc::Unavailable,
-                       "the progress of the backups cannot be read: " + reply.text.str());
-    Recorded recorded{.version = reply.items[0].items.at(0).integer, .progress = {}};
-    if (reply.items[1].kind == kv::Reply::Kind::Nil) co_return recorded;
-    auto progress = stream::decode<Progress>(reply.items[1].text);
-    if (progress)
-        recorded.progress = std::move(*progress);
-    else if (progress.error().code == Errc::Unsupported)
-        co_return std::unexpected(progress.error());
+    const auto read = CO_TRY(co_await stream::read_key(access, kProgressKey));
+    Recorded recorded{.version = read.version, .progress = {}};
+    auto stored = stream::decode<StoredProgress>(read.value);
+    if (stored)
+        recorded.progress = std::move(stored->progress);
+    else if (stored.error().code == Errc::Unsupported)
+        co_return std::unexpected(stored.error());
     co_return recorded;
 }
 
 bool Shift::is_for(const Schedule& ordered, const stream::Timeline& source_timeline) const {
     return ordered.ticket == schedule.ticket && ordered.since_ms == schedule.since_ms &&
-           source_timeline.id == timeline_.id;
+           source_timeline.id == timeline_.id && !(has_begun_ && needs_stamps(progress));
+}
+
+// A timeline without stamps may already mix two histories, so none of its files is reused.
+bool Shift::needs_stamps(const Progress& record) const {
+    return !is_drawn(record.shift) && access.catalogue()->level >= kv::Level::Histories &&
+           !MUTANT(backup_without_stamps);
+}
+
+Progress Shift::next_timeline(const Progress& before) const {
+    return progress_after(before, schedule,
+                          {.id = std::max<uint64_t>(access.shard().entropy().next(), 1),
+                           .cluster = access.identity().founding.cluster,
+                           .began_ms = access.wall().millis(),
+                           .source = timeline_});
 }
 
 port::Task<bool> Shift::begin() {
@@ -58,7 +53,8 @@ port::Task<bool> Shift::begin() {
         Result<> done;
         if (!has_record) done = co_await take_over();
         has_record = done.has_value();
-        if (has_record) done = co_await load_bases();
+        if (done) done = co_await check_history();
+        if (done) done = co_await load_bases();
         note(reading_trouble, done);
         has_begun_ = done.has_value();
         if (has_begun_) break;
@@ -75,18 +71,15 @@ port::Task<Result<>> Shift::take_over() {
     if (!recorded) co_return std::unexpected(recorded.error());
     Progress next = std::move(recorded->progress);
     const node::CataloguePtr known = access.catalogue();
-    const ClusterId cluster = access.identity().founding.cluster;
-    const bool is_own = next.timeline.cluster == cluster;
+    const bool is_own = next.timeline.cluster == access.identity().founding.cluster;
     if (!goes_on() || schedule_of(*known).value_or(Schedule()).ticket != schedule.ticket ||
         (is_own && next.generation > known->generation))
         co_return fail(Errc::Unavailable, "this node does not know the newest schedule yet");
-    if (!is_own || !next.is_for(schedule, timeline_))
-        next = progress_after(next, schedule,
-                              {.id = std::max<uint64_t>(access.shard().entropy().next(), 1),
-                               .cluster = cluster,
-                               .began_ms = access.wall().millis(),
-                               .source = timeline_});
-    ++next.shift;
+    const bool begins_stamps = needs_stamps(next);
+    if (!is_own || !next.is_for(schedule, timeline_) || begins_stamps) next = next_timeline(next);
+    next.shift = begins_stamps || is_drawn(next.shift)
+                     ? drawn_shift_after(next.shift, access.shard().entropy().next())
+                     : next.shift + 1;
     next.generation = known->generation;
     const auto written = co_await write(recorded->version, next);
     if (!written) co_return std::unexpected(written.error());
@@ -95,6 +88,60 @@ port::Task<Result<>> Shift::take_over() {
     log.info("this node ships the backups of timeline " + text_of_timeline(progress.timeline.id) +
              " to " + schedule.target);
     co_return Result<>{};
+}
+
+// The records are read after the listings, so they cover all files of this history, even those of
+// a successor. A later backup shows a history whose first segments have been pruned.
+port::Task<Result<bool>> Shift::has_other_history(uint64_t timeline, uint64_t next_segment) {
+    const auto files = CO_TRY(co_await store->list(folder_of_segment(timeline, next_segment)));
+    const auto backups = CO_TRY(co_await store->list(std::string(kBackupsFolder)));
+    const auto own = CO_TRY(co_await stream::read_lineage(access, stream::Reader::Store));
+    const Recorded recorded = CO_TRY(co_await read_progress(access));
+    std::set<SegmentName> segments;
+    for (const auto& [file, bytes] : files)
+        if (const auto name = segment_named(file)) segments.insert(*name);
+    const auto is_unknown = [&](const auto& file) {
+        const auto name = backup_named(file.first);
+        return name && name->timeline == timeline && name->id > recorded.progress.last_id;
+    };
+    co_return has_foreign(own.value, segments) || std::ranges::any_of(backups, is_unknown);
+}
+
+port::Task<Result<>> Shift::check_history() {
+    if (!is_drawn(progress.shift)) co_return Result<>{};
+    const bool has_other =
+        CO_TRY(co_await has_other_history(progress.timeline.id, progress.stored_through + 1));
+    if (!has_other) co_return Result<>{};
+    end();
+    const Recorded recorded = CO_TRY(co_await read_progress(access));
+    if (recorded.progress.shift == progress.shift) {
+        Progress next = next_timeline(recorded.progress);
+        next.earlier.clear();  // the other cluster may be the one that is in use
+        next.later.is_fork = true;
+        next.generation = progress.generation;
+        log.warn("timeline " + text_of_timeline(progress.timeline.id) + " in " + schedule.target +
+                 " has changes that this cluster lacks, because disks were put back to a copy or "
+                 "machines were cloned. A new timeline begins with a whole backup");
+        CO_TRY(co_await write(recorded.version, std::move(next)));
+    }
+    co_return fail(Errc::Closed, "the timeline has ended");
+}
+
+port::Task<bool> Shift::stamp(uint64_t segment) {
+    if (!is_drawn(progress.shift)) co_return goes_on();
+    for (Backoff backoff(kFirstRetry, pace.retry); goes_on();) {
+        if (auto next = co_await stream::read_lineage(access, stream::Reader::Store)) {
+            next->value.add({progress.shift, segment});
+            const auto written =
+                co_await stream::write_lineage(access, stream::Reader::Store, *next);
+            if (written.value_or(false)) {
+                lineage = std::move(next->value);
+                break;
+            }
+        }
+        co_await access.pause(backoff.next());
+    }
+    co_return goes_on();
 }
 
 // Without the last backup, all groups get new bases. That costs time, and loses nothing.
@@ -110,15 +157,8 @@ port::Task<Result<>> Shift::load_bases() {
 }
 
 port::Task<Result<bool>> Shift::write(int64_t version, Progress record) {
-    kv::Command set = on_progress(kv::Op::Set);
-    set.values.push_back(stream::encode(record));
-    kv::Command both = batch_of(on_progress(kv::Op::IfVersion, version), std::move(set));
-    const auto outcome = co_await access.ask(kSystemGroup, std::move(both));
-    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
-    if (outcome->reply.kind == kv::Reply::Kind::Array) co_return true;
-    if (outcome->reply.kind == kv::Reply::Kind::Nil) co_return false;
-    co_return fail(Errc::Unavailable,
-                   "the progress of the backups cannot be recorded: " + outcome->reply.text.str());
+    return stream::write_key(access, kProgressKey,
+                             {version, stream::encode(StoredProgress{std::move(record)})});
 }
 
 // The state is taken after the version is read, so an older state never replaces a newer one.

@@ -4,6 +4,8 @@
 // 2. All file names have the shift, or an ID that was recorded first. So a deposed shift that still
 //    uploads overwrites nothing.
 // 3. Replicas are told to release only the entries that the record names as stored.
+// 4. A segment is uploaded only after its stamp has committed. So any other segment in the store
+//    shows that a copy of this cluster has written to the timeline, and a new timeline begins.
 // Threading: shard 0.
 #pragma once
 
@@ -62,6 +64,12 @@ public:
     // shift has ended.
     port::Task<bool> save();
 
+    // Commits the stamp of a segment, and updates `lineage`. It repeats and returns as save() does.
+    port::Task<bool> stamp(uint64_t segment);
+    // If the store has files of another history, this ends the shift, records a new timeline, and
+    // fails with Closed.
+    port::Task<Result<>> check_history();
+
     // Counts and logs the result of a call of the store.
     void note(Trouble& trouble, const Result<>& result);
     // Reports a file that the store has lost, which makes a new backup due.
@@ -77,10 +85,14 @@ public:
     std::shared_ptr<port::ObjectStore> store;
     Progress progress;  // without its groups, which are in `tracks`
     Tracks tracks;
+    stream::Lineage lineage;  // as of the last stamp
     Trouble segment_trouble, backup_trouble, reading_trouble, pruning_trouble;
 
 private:
     port::Task<Result<>> take_over();
+    port::Task<Result<bool>> has_other_history(uint64_t timeline, uint64_t next_segment);
+    Progress next_timeline(const Progress& before) const;
+    bool needs_stamps(const Progress& record) const;
     port::Task<Result<>> load_bases();
     port::Task<Result<bool>> write(int64_t version, Progress record);
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/backup/idle.h"
+#include "core/restore/limits.def"
 #include "service/node/identity/keyspaces.h"
 
 namespace asterias::backup {
@@ -16,6 +18,9 @@ constexpr Duration kInexactShownAfter = seconds(60), kOutrunShownFor = seconds(6
 constexpr size_t kReadsAtOnce = 8;
 constexpr uint64_t kSegmentsOfRecord = 8;  // so many full ones are recorded at once
 constexpr LogIndex kEndOfLog{UINT64_MAX};
+// Within a shorter period of inexact moments, a restore finds an exact one near enough.
+constexpr int64_t kInexactListedMs = restore::kDistanceMsMax / 2;
+static_assert(Pace().idle_segments * Pace().segment == milliseconds(kIdleSegmentMs));
 
 stream::Moment without_wal(const stream::Moment& moment) {
     return {moment.timeline, moment.number, moment.label_ms, moment.generation, moment.groups, {}};
@@ -60,7 +65,7 @@ void Shipper::take(stream::Moment moment) {
 port::Task<> Shipper::ship() {
     node::ClusterAccess& access = shift_.access;
     time_ms_ = shift_.progress.moment_ms;
-    Instant due = access.now();
+    Instant due = access.now(), idle_due = due;
     uint64_t last_moment = 0;
     while (shift_.goes_on()) {
         const bool is_due = access.now() >= due || hurried_ > last_moment;
@@ -70,13 +75,15 @@ port::Task<> Shipper::ship() {
         }
         co_await fill();
         const bool is_stale = !open_.runs.empty() && access.now() >= due + kNoMoments;
-        if (!is_full() && !open_moment_ && !is_stale) {
+        const bool is_wanted = has_changes_ || hurried_ > last_moment || access.now() >= idle_due;
+        if (!is_full() && !(is_wanted && (open_moment_ || is_stale))) {
             co_await access.pause(kShipperPoll);
             continue;
         }
         if (open_moment_) last_moment = open_moment_->number;
         if (!is_full()) due = access.now() + shift_.pace.segment;
-        seal();
+        idle_due = access.now() + shift_.pace.idle_segments * shift_.pace.segment;
+        co_await seal();
     }
     co_await uploads_.wait_below(1);
 }
@@ -141,6 +148,7 @@ void Shipper::add(GroupId group, Result<stream::Run> run) {
     }
     const Result<> noted = run ? track->note(*run) : std::unexpected(run.error());
     if (noted) {
+        has_changes_ = has_changes_ || changes_data(*shift_.access.catalogue(), *run);
         open_bytes_ += bytes_of(*run);
         open_.runs.push_back(std::move(*run));
         return;
@@ -189,6 +197,9 @@ void Shipper::add(stream::Moment moment) {
     if (inexact_server_.empty()) inexact_since_ = shift_.access.now();
     inexact_server_ = inexact == moment.wal.end() ? "" : inexact->server;
     if (inexact != moment.wal.end()) shift_.metrics.inexact_moments.add();
+    shift_.progress.note_exactness(moment.label_ms, moment.is_exact(), kInexactListedMs);
+    has_changes_ |= std::exchange(generation_, moment.generation) != moment.generation;
+    has_changes_ |= std::exchange(wal_, moment.wal) != moment.wal;
     open_moment_ = without_wal(moment);
     if (!shift_.tracks.may_restore(moment)) return;
     time_ms_ = moment.label_ms;
@@ -196,11 +207,14 @@ void Shipper::add(stream::Moment moment) {
     open_.moments.push_back(std::move(moment));
 }
 
-void Shipper::seal() {
+port::Task<> Shipper::seal() {
+    if (!co_await shift_.stamp(open_segment())) co_return;
     const Progress& progress = shift_.progress;
     Segment segment = std::exchange(open_, {});
     segment.name = {progress.timeline.id, open_segment(), progress.shift, time_ms_};
     segment.stored_through = progress.stored_through;
+    segment.lineage = shift_.lineage;
+    has_changes_ = false;
     Bytes content = encode(segment);
     open_bytes_ = 0;
     Sealed& sealed = sealed_.emplace_back();

@@ -3,6 +3,7 @@
 //    moment for which a group has no base is left out, and only counts for the progress.
 // 2. The progress moves only over segments that are stored, without a hole.
 // 3. The memory is bounded. While the store is away, the entries wait in the replicas' journals.
+// 4. While no data changes, moments are stored less often, because stores charge for requests.
 // Threading: shard 0.
 #pragma once
 
@@ -54,7 +55,7 @@ private:
     void note_outrun(const std::string& keyspace);
     void add_moments_through(uint64_t number);
     void add(stream::Moment moment);
-    void seal();
+    port::Task<> seal();
     void on_stored(uint64_t number);
     bool is_full() const { return open_bytes_ >= shift_.pace.segment_bytes; }
 
@@ -71,6 +72,9 @@ private:
     Segment open_;
     std::optional<stream::Moment> open_moment_;  // the last one whose entries it completes
     size_t open_bytes_ = 0;
+    bool has_changes_ = false;  // a restore of the open segment would differ from the last one
+    uint64_t generation_ = 0;   // this and `wal_` are those of the last moment that was added
+    std::vector<stream::WalPosition> wal_;
     int64_t time_ms_ = 0;        // for the name of the open segment
     std::deque<Sealed> sealed_;  // the segments after Progress::stored_through
     uint64_t unrecorded_bytes_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "core/site/state.h"
 #include "facet/sql/findings.h"
 #include "service/backup/service.h"
 #include "service/cluster/recovery/pause.h"
@@ -306,7 +307,8 @@ void Node::on_catalogue() {
     if (take_settings_) take_settings_(known->settings);
     const catalogue::Keyspace* own = known->find(kv::row_of(kv::Facet::Names).keyspace);
     names_->follow(own ? own->group() : GroupId(),
-                   stable_hash(known->section(catalogue::Section::Recovery).view()));
+                   stable_hash(known->section(catalogue::Section::Recovery).view()) +
+                       site::state_of(*known).copy);
 }
 
 void Node::on_keyspace_wanted(kv::Facet facet) {

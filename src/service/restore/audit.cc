@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "core/restore/mixture.h"
 #include "port/co_try.h"
 
 namespace asterias::restore {
@@ -19,7 +20,7 @@ Result<> note_problem(const Error& error, std::vector<std::string>& problems) {
 port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History& history,
                                                    ReplayProgress progress) {
     std::vector<std::string> problems;
-    std::set<std::string> chunks;
+    std::set<std::pair<std::string, uint64_t>> chunks;  // with their bytes
     uint64_t first_segment = UINT64_MAX;
     for (const uint64_t id : history.backups) {
         const auto backup = co_await reader.backup_of({history.timeline.id, id});
@@ -30,22 +31,28 @@ port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History
         first_segment = std::min(first_segment, std::max<uint64_t>(backup->first_segment, 1));
         for (const backup::Base& base : backup->bases)
             for (const backup::Chunk& chunk : base.chunks)
-                if (chunk.bytes > 0) chunks.insert(backup::file_of(history.timeline.id, chunk));
+                if (chunk.bytes > 0)
+                    chunks.emplace(backup::file_of(history.timeline.id, chunk), chunk.bytes);
     }
     const auto first = history.segments.lower_bound({history.timeline.id, first_segment});
-    std::vector<std::string> files(chunks.begin(), chunks.end());
+    std::vector<std::string> files;
+    files.reserve(chunks.size() + history.segments.size());
+    for (const auto& [chunk, bytes] : chunks)
+        files.push_back(chunk);
     for (auto name = first; name != history.segments.end(); ++name)
         files.push_back(backup::file_of(*name));
     uint64_t done = 0;
     const uint64_t all = files.size();
     reader.expect(std::move(files));
-    for (const std::string& chunk : chunks) {
-        const auto rows = co_await reader.rows_of(chunk);
+    for (const auto& [chunk, bytes] : chunks) {
+        const auto rows = co_await reader.rows_of(chunk, bytes);
         if (!rows) CO_TRY(note_problem(rows.error(), problems));
         progress(++done, all);
     }
     // By the last number of each loss. A later shipper writes an unfinished number again.
     std::map<uint64_t, std::string> losses;
+    Mixture mixture(history);
+    Result<> unmixed;
     uint64_t stored_through = 0, sound = first_segment - 1, listed = sound;
     for (auto name = first; name != history.segments.end(); ++name) {
         if (name->number > listed + 1)
@@ -55,6 +62,7 @@ port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History
         listed = name->number;
         const auto segment = co_await reader.segment_of(*name);
         if (segment) {
+            if (unmixed) unmixed = mixture.add(*segment);
             losses.erase(sound = name->number);
             stored_through = std::max(stored_through, segment->stored_through);
         } else if (!is_loss(segment.error())) {
@@ -66,6 +74,7 @@ port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History
     }
     for (auto& [number, text] : losses)
         if (number <= stored_through) problems.push_back(std::move(text));
+    if (!unmixed) problems.push_back(unmixed.error().context);
     co_return problems;
 }
 

@@ -6,8 +6,9 @@
 
 namespace asterias::restore {
 
-// Returns a sentence for each file that is lost or damaged. What a sudden end has left unfinished
-// is no problem. The caller awaits the task, so the references outlive it.
+// Returns a sentence for each file that is lost or damaged, and one if two histories are mixed.
+// What a sudden end has left unfinished is no problem. The caller awaits the task, so the
+// references outlive it.
 // Errors: those of the reader.
 port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History& history,
                                                    ReplayProgress progress);

@@ -1,4 +1,4 @@
 module(COLD
        DEPS base port core/store core/catalogue core/transaction core/stream core/backup
-            core/restore facet/ap
+            core/restore core/trust facet/ap
        TEST_DEPS core/session engine/mem)

@@ -33,10 +33,13 @@ std::set<std::string> doubtful_folders(const History& history) {
 }  // namespace
 
 template <typename T>
-port::Task<Result<T>> Reader::read(std::string file, Result<T> (*decode)(const Bytes&)) {
+port::Task<Result<T>> Reader::read(std::string file, Result<T> (*decode)(const Bytes&),
+                                   uint64_t bytes) {
     for (int attempt = 1;; ++attempt) {
         const Result<Bytes> content = co_await store_.get(file);
         Result<T> decoded = content ? decode(*content) : std::unexpected(content.error());
+        if (decoded && bytes != 0 && content->size() != bytes)
+            decoded = fail(Errc::Corrupt, "a copy of the cluster has replaced it with other data");
         if (decoded) co_return decoded;
         Error& error = decoded.error();
         if (attempt == kReadAttempts || !may_pass(error)) {
@@ -56,8 +59,9 @@ port::Task<Result<backup::Segment>> Reader::segment_of(backup::SegmentName name)
     return read(backup::file_of(name), backup::decode_segment);
 }
 
-port::Task<Result<std::vector<stream::Row>>> Reader::rows_of(std::string chunk_file) {
-    return read(std::move(chunk_file), backup::decode_rows);
+port::Task<Result<std::vector<stream::Row>>> Reader::rows_of(std::string chunk_file,
+                                                             uint64_t bytes) {
+    return read(std::move(chunk_file), backup::decode_rows, bytes);
 }
 
 port::Task<Result<port::ObjectStore::Sizes>> Reader::list(std::string folder, bool may_be_empty) {

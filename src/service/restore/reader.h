@@ -31,17 +31,18 @@ public:
     // The caller awaits the task, so `history` outlives it.
     port::Task<Result<bool>> list_again(History& history, uint64_t through);
 
-    // The errors of these three name the file.
+    // The errors of these three name the file. A chunk must have the `bytes` that its backup lists.
     port::Task<Result<backup::Backup>> backup_of(backup::BackupName name);
     port::Task<Result<backup::Segment>> segment_of(backup::SegmentName name);
-    port::Task<Result<std::vector<stream::Row>>> rows_of(std::string chunk_file);
+    port::Task<Result<std::vector<stream::Row>>> rows_of(std::string chunk_file, uint64_t bytes);
 
     void expect(std::vector<std::string> files) { store_.expect(std::move(files)); }
     port::Task<> rest(Duration time) { return rest_(time); }
 
 private:
     template <typename T>
-    port::Task<Result<T>> read(std::string file, Result<T> (*decode)(const Bytes&));
+    port::Task<Result<T>> read(std::string file, Result<T> (*decode)(const Bytes&),
+                               uint64_t bytes = 0);
     port::Task<Result<port::ObjectStore::Sizes>> list(std::string folder, bool may_be_empty);
     port::Task<Result<bool>> add_segments(History& history, std::string folder, uint64_t through);
     port::Task<Result<>> list_segments(History& history);

@@ -3,10 +3,14 @@
 #include <map>
 #include <ranges>
 
+#include "core/backup/branches.h"
 #include "core/restore/coverage.h"
 #include "core/restore/holders.h"
+#include "core/restore/mixture.h"
 #include "core/restore/settle.h"
 #include "core/stream/rows.h"
+#include "core/trust/identity.h"
+#include "core/trust/trust.h"
 #include "port/co_try.h"
 #include "service/restore/cursor.h"
 #include "service/restore/search.h"
@@ -35,7 +39,8 @@ public:
           backup_(backup),
           target_(target),
           writer_(engine, [&reader](Duration time) { return reader.rest(time); }),
-          coverage_(backup) {
+          coverage_(backup),
+          mixture_(history) {
         // A shipper repeats the numbers that the one before it had used but not recorded. So the
         // last whole moment before the target may be in a segment with a higher number.
         for (const backup::SegmentName& name : history.segments)
@@ -118,6 +123,7 @@ private:
     struct File {
         GroupId group;
         std::string name;
+        uint64_t bytes;
     };
 
     // A group that the catalogue does not have yet is rebuilt until the catalogue has it.
@@ -149,7 +155,8 @@ private:
             const backup::Chunk& chunk = base.chunks[i];
             const Bytes end = i + 1 < base.chunks.size() ? base.chunks[i + 1].from : Bytes();
             if (chunk.bytes > 0 && needs(share, chunk.from, end))
-                files.push_back({base.group, backup::file_of(backup_.timeline.id, chunk)});
+                files.push_back(
+                    {base.group, backup::file_of(backup_.timeline.id, chunk), chunk.bytes});
         }
     }
 
@@ -161,7 +168,8 @@ private:
         reader_.expect(std::move(names));
         chunks_ += files.size();
         for (const File& file : files) {
-            const std::vector<stream::Row> rows = CO_TRY(co_await reader_.rows_of(file.name));
+            const std::vector<stream::Row> rows =
+                CO_TRY(co_await reader_.rows_of(file.name, file.bytes));
             const Share share = share_of(file.group);
             for (const stream::Row& row : rows)
                 CO_TRY(add(share, {row.key, row.record}));
@@ -209,6 +217,8 @@ private:
     }
 
     Result<> apply(const backup::Segment& segment) {
+        if (!backup::is_one_history(segment.lineage, target_.lineage)) return {};
+        TRY(mixture_.add(segment));
         for (const stream::Run& run : segment.runs)
             TRY(apply(run));
         const Wish& wish = options_.wish;
@@ -219,7 +229,7 @@ private:
             loss.clear();
             if ((wish.allows_inexact || moment.is_exact()) &&
                 (!last_whole || moment.number > last_whole->moment.number))
-                last_whole = Found{moment, segment.name};
+                last_whole = Found{moment, segment.name, segment.lineage};
         }
         return {};
     }
@@ -251,6 +261,7 @@ private:
     std::map<GroupId, LogIndex> ends_;
     EngineWriter writer_;
     Coverage coverage_;
+    Mixture mixture_;
     catalogue::Catalogue catalogue_;  // as far as `system` is replayed
     uint64_t chunks_ = 0, files_done_ = 0;
 };
@@ -270,6 +281,27 @@ struct Shortfall {
     }
 };
 
+// The backup that follows a new CA repeats the bases of its predecessor, so it also serves moments
+// from before that CA. The caller awaits the task.
+port::Task<Result<>> find_authority(Reader& reader, const History& history, Replayed& result) {
+    const std::string wanted = trust::trust_of(result.catalogue).authority;
+    const auto has_it = [&wanted](const Bytes& encoded) {
+        const auto identity = trust::decode_identity(encoded);
+        return identity && identity->authority_certificates == wanted;
+    };
+    for (auto id = history.backups.rbegin();
+         id != history.backups.rend() && !has_it(result.identity); ++id) {
+        const auto backup = co_await reader.backup_of({history.timeline.id, *id});
+        if (!backup && !is_loss(backup.error())) co_return std::unexpected(backup.error());
+        if (backup && has_it(backup->identity)) result.identity = backup->identity;
+    }
+    if (!has_it(result.identity))
+        result.notes.emplace_back(
+            "the certificate authority (CA) was replaced around this moment, and no backup has "
+            "the CA of the moment. The CA of the nearest backup is used");
+    co_return Result<>();
+}
+
 // Returns nothing if `result` is complete. The caller awaits the task.
 port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Engine& engine,
                                                        const ReplayOptions& options,
@@ -282,6 +314,7 @@ port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Eng
             CO_TRY(shortfall.note(backup.error()));
             continue;
         }
+        if (!backup::is_one_history(backup->lineage, target.lineage)) continue;
         if (backup->first_segment > target.segment.number ||
             !Coverage(*backup).precedes(target.moment)) {
             shortfall.next_backup_ms = backup->finished_ms;
@@ -296,6 +329,7 @@ port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Eng
         CO_TRY(co_await replay.apply_segments());
         if (replay.is_whole(target.moment)) {
             CO_TRY(co_await replay.finish(result));
+            CO_TRY(co_await find_authority(reader, history, result));
             if (!shortfall.loss.empty())
                 result.notes.push_back("an older backup was used: " + shortfall.loss);
             co_return std::nullopt;

@@ -4,6 +4,7 @@
 // 2. The replay begins with the newest backup before the moment, or with an older one if a chunk is
 //    lost. It succeeds only if the entries connect up to the moment.
 // 3. The moment is never later than the wish, and at most kDistanceMsMax earlier.
+// 4. Files of another history are passed over. If they cannot be told apart, the replay fails.
 // Threading: one shard, which blocks while the engine is read.
 #pragma once
 
@@ -40,7 +41,7 @@ struct Replayed {
     stream::Moment moment{};
     catalogue::Catalogue catalogue{};
     backup::Timeline timeline{};
-    Bytes identity{};  // Backup::identity of the newest backup before the moment
+    Bytes identity{};  // Backup::identity of a backup that has the moment's CA, if any has
     // The groups of the moment. Only copies of `ap` keyspaces can be missing.
     std::set<GroupId> groups{};
     std::vector<std::string> notes{};  // for the operator

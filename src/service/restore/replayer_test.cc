@@ -100,7 +100,7 @@ protected:
             std::vector<stream::Row> rows;
             for (const auto& [key, record] : records)
                 rows.push_back({key, record});
-            const backup::Chunk chunk{{}, made.id, group.value, 1};
+            const backup::Chunk chunk{{}, made.id, group.value, backup::encode_rows(rows).size()};
             store_.files[file = backup::file_of(kTimeline, chunk)] = backup::encode_rows(rows);
             const LogIndex end(logs_[group].size());
             made.bases.push_back({group, end, end, made.first_segment, {chunk}});
@@ -122,6 +122,10 @@ protected:
             if (!run.effects.empty()) segment.runs.push_back(std::move(run));
         }
         segment.moments.push_back(std::move(moment));
+        if (lineage_) {
+            lineage_->add({shift_, number});
+            segment.lineage = *lineage_;
+        }
         store_.files[backup::file_of(segment.name)] = encode(segment);
         return backup::file_of(segment.name);
     }
@@ -134,6 +138,28 @@ protected:
             file = ship();
         }
         return file;
+    }
+
+    // The shift 2 writes `lost` and the segments 4 to 6. Then the cluster goes back, and `shift`
+    // writes `kept` and the segments 4 to 9. Only the lost history may write to `system`.
+    void write_two_histories(uint64_t shift, GroupId lost_in = kFirst) {
+        count_to(3);
+        const auto copy = std::tuple(logs_, state_, shipped_, segments_, lineage_);
+        shift_ = 2;
+        append(lost_in, set(lost_in, "lost", "1"));
+        count_to(6);
+        std::tie(logs_, state_, shipped_, segments_, lineage_) = copy;
+        shift_ = shift;
+        skew_ms_ = 5000;
+        if (lost_in == kFirst) append(kFirst, set(kFirst, "kept", "1"));
+        count_to(9);
+    }
+    void expect_refusal_of_mixture() {
+        const auto restored = restore();
+        ASSERT_FALSE(restored);
+        EXPECT_TRUE(restored.error().context.contains(text_of_label(3000)));
+        EXPECT_EQ(problems(), std::vector{restored.error().context});
+        EXPECT_TRUE(restore({3000}));
     }
 
     Result<Replayed> restore(Wish wish = {}, Selection selection = {}) {
@@ -154,6 +180,7 @@ protected:
     std::map<GroupId, size_t> shipped_;
     int64_t segments_ = 0, skew_ms_ = 0;
     uint64_t moments_ = 0, backups_ = 0, shift_ = 1, uploads_ = 1;  // the last ones run at once
+    std::optional<stream::Lineage> lineage_;
     MapStore store_;
     Reader reader_{store_, no_rest};
     engine::MemImage image_;
@@ -290,6 +317,41 @@ TEST_F(Replaying, TheMomentBeforeAGapMayBeInAHigherSegmentOfAnEarlierShipper) {
         ASSERT_TRUE(restore(wish));
         EXPECT_EQ(value_of(), "6");
     }
+}
+
+TEST_F(Replaying, TheSegmentsOfAnotherLineageArePassedOver) {
+    lineage_.emplace();
+    write_two_histories(3);
+    ASSERT_TRUE(restore());
+    EXPECT_EQ(value_of(kFirst, "lost") + value_of(kFirst, "kept"), "none1");
+    ASSERT_TRUE(restore({6000}));
+    EXPECT_EQ(value_of(kFirst, "lost") + value_of(kFirst, "kept"), "1none");
+    EXPECT_TRUE(problems().empty());
+}
+
+TEST_F(Replaying, AShiftThatRepeatsANumberIsAMixture) {
+    write_two_histories(2, kSecond);
+    expect_refusal_of_mixture();
+}
+
+TEST_F(Replaying, TwoEntriesAtOneIndexAreAMixture) {
+    write_two_histories(3);
+    expect_refusal_of_mixture();
+}
+
+TEST_F(Replaying, ALogThatGetsShorterIsAMixture) {
+    write_two_histories(3, kSystemGroup);
+    expect_refusal_of_mixture();
+}
+
+TEST_F(Replaying, AChunkThatWasReplacedIsNotUsed) {
+    count_to(3);
+    const kv::Write other = set(kSecond, "cart:n", "of a clone");
+    store_.files[back_up()] = backup::encode_rows({{other.key, other.record}});
+    count_to(5);
+    ASSERT_TRUE(restore());
+    EXPECT_EQ(value_of(kSecond, "cart:n"), "0");
+    EXPECT_EQ(problems().size(), 1u);
 }
 
 TEST_F(Replaying, WrongAnswersOfTheStoreChangeNothing) {

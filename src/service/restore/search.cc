@@ -24,7 +24,7 @@ public:
             const bool follows = CO_TRY(co_await has_predecessors(name, segment->stored_through));
             if (!follows) continue;
             for (const stream::Moment& moment : segment->moments)
-                consider({moment, name});
+                consider({moment, name, segment->lineage});
         }
         co_return Result<>();
     }

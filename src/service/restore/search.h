@@ -9,6 +9,7 @@ namespace asterias::restore {
 struct Found {
     stream::Moment moment;
     backup::SegmentName segment;  // that has the moment
+    stream::Lineage lineage;      // of that segment
 };
 
 // Adds to `notes` why a later moment was passed over. The caller awaits the task, so the references

@@ -34,7 +34,7 @@ bool is_switching(const Role& role) {
 }
 
 bool has_recent_moment(const admin::Site& site) {
-    return site.lag_ms && *site.lag_ms <= kSilenceMax / milliseconds(1);
+    return !site.diverged && site.lag_ms && *site.lag_ms <= kSilenceMax / milliseconds(1);
 }
 
 Result<> done_if(const Result<State>& stored) {
@@ -265,7 +265,7 @@ port::Task<Result<Bytes>> Driver::Impl::answer(Bytes encoded) {
     if (request.epoch != own.role.epoch || own.role.phase > Phase::Reopening)
         co_return fail(Errc::Unavailable, "it is " + std::string(word_of(own.role.phase)) +
                                               ", and not the primary of this site");
-    co_return co_await answer_from(source, request.question, request.body);
+    co_return co_await peer.answer_from(source, request.question, request.body);
 }
 
 Result<Bytes> Driver::Impl::founding() const {
@@ -321,6 +321,8 @@ admin::Site Driver::Impl::own_status() const {
         site.lag_ms = progress.lag_ms;
         site.moment_ms = progress.label_ms;
     }
+    site.diverged =
+        role.phase == Phase::Following ? peer.has_diverged() : site.peer && greeter.has_diverged();
     site.groups_to_copy = progress.groups_to_copy;
     site.copied_bytes = progress.copied_bytes;
     const std::string obstacle = steps_.obstacle().empty() ? progress.trouble : steps_.obstacle();
@@ -352,6 +354,10 @@ port::Task<Result<admin::Plan>> Driver::Impl::check_promotion(Role role, bool fo
         plan.obstacles.emplace_back(
             "the primary answers and sends its changes, so nothing has to be lost. "
             "Run the command without --force, or stop the primary first");
+    if (!force && now.diverged)
+        plan.obstacles.emplace_back(
+            "the sites have different histories, so a switch would lose the writes that only the "
+            "primary has. To give them up, add --force");
     if (!force && !primary)
         plan.obstacles.emplace_back(
             "a planned switch needs the primary, which does not "
@@ -435,7 +441,8 @@ port::Task<Result<>> Driver::cancel() {
 }
 
 port::Task<Result<>> Driver::follow_anew() {
-    const Edit edit = following_anew;
+    const admin::Site now = co_await status();
+    const Edit edit = [&now](State own) { return following_anew(std::move(own), now.diverged); };
     co_return done_if(co_await change_state(impl_->access, edit));
 }
 
@@ -474,7 +481,8 @@ port::Task<Result<admin::Plan>> Driver::check_promotion(bool force, bool needs_m
 
 port::Task<admin::Plan> Driver::check_following() {
     const State own = impl_->state();
-    const Result<State> next = following_anew(own);
+    const admin::Site now = co_await status();
+    const Result<State> next = following_anew(own, now.diverged);
     admin::Plan plan;
     plan.require(next);
     if (!own.is_paired() || (next && *next == own)) co_return plan;

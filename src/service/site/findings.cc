@@ -49,6 +49,15 @@ Finding about_silence(const admin::Site& site) {
 }
 
 std::optional<Finding> about_standby(const admin::Site& site) {
+    if (site.diverged)
+        return Finding(
+            FindingCode::StandbyDiverged,
+            "the standby has writes that the primary lacks, so it keeps its data and does not "
+            "follow that primary. The primary was put back to a copy of its disks, was "
+            "recovered, or is a clone",
+            "At a clone, run asterias site remove. Otherwise choose at the standby: asterias "
+            "site follow --discard keeps the primary's data, and asterias site promote --force "
+            "keeps the standby's");
     if (!site.lag_ms)
         return Finding(FindingCode::StandbyCopying,
                        "the standby has no complete copy yet, so it cannot be promoted. Groups "

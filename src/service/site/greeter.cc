@@ -5,6 +5,7 @@
 #include "core/trust/trust.h"
 #include "service/cluster/calls.h"
 #include "service/site/record.h"
+#include "service/standby/claim.h"
 
 namespace asterias::site {
 namespace {
@@ -46,23 +47,46 @@ port::Task<Contact> Greeter::contact() {
     co_return contact;
 }
 
-port::Task<Greeting> Greeter::own_greeting() {
+port::Task<Result<Greeting>> Greeter::own_greeting() {
     Contact own = co_await contact();
     const node::CataloguePtr known = parts_.access.catalogue();
-    co_return Greeting{state_of(*known).role, std::move(own), trust::trust_of(*known).authority,
-                       own_progress(), backup::schedule_of(*known).has_value()};
+    // A clone of the primary must not draw the standby to itself.
+    if (phase_of(*known) == Phase::Serving && is_source_ != true) own.addresses.clear();
+    Greeting greeting{state_of(*known).role, std::move(own), trust::trust_of(*known).authority,
+                      own_progress(), backup::schedule_of(*known).has_value()};
+    if (greeting.role.phase != Phase::Following) co_return greeting;
+    standby::Record record = CO_TRY(co_await standby::read_record(parts_.access));
+    greeting.seen = std::move(record.seen);
+    greeting.next_keyspace = known->next;
+    co_return greeting;
+}
+
+// The standby could not copy a new keyspace whose ID it has already used.
+port::Task<Result<>> Greeter::skip_keyspace_ids(KeyspaceId next) {
+    if (parts_.access.catalogue()->next >= next || next.value > catalogue::kNumberMax)
+        co_return Result<>();
+    const node::ClusterAccess::Change skip =
+        [next](catalogue::Catalogue now) -> Result<catalogue::Catalogue> {
+        now.next = std::max(now.next, next);
+        ++now.generation;
+        return now;
+    };
+    CO_TRY(co_await parts_.access.change_catalogue(skip));
+    co_return Result<>();
 }
 
 void Greeter::forget() {
     last_.reset();
+    is_source_.reset();
     answered_at_ = parts_.access.now();
     answers_ = false;
     error_.clear();
 }
 
 port::Task<> Greeter::greet() {
-    Greeting own = co_await own_greeting();
-    const auto reply = co_await parts_.peer.greet(std::move(own));
+    auto own = co_await own_greeting();
+    if (!own) co_return;
+    const auto reply = co_await parts_.peer.greet(std::move(*own));
     if (parts_.access.closing() || (!reply && reply.error().code == Errc::Cancelled)) co_return;
     if (!reply && error_.empty())
         parts_.log.warn("the other site does not answer: " + reply.error().context);
@@ -84,7 +108,7 @@ port::Task<Result<Bytes>> Greeter::answer(Bytes greeting) {
     Greeting received = CO_TRY(stream::decode<Greeting>(greeting));
     const auto reacted = co_await react(std::move(received), false);
     if (!reacted) co_return std::unexpected(reacted.error());
-    const Greeting own = co_await own_greeting();
+    const Greeting own = CO_TRY(co_await own_greeting());
     co_return stream::encode(own);
 }
 
@@ -93,6 +117,12 @@ port::Task<Result<>> Greeter::react(Greeting greeting, bool is_reply) {
     received_at_ = parts_.access.now();
     parts_.on_epoch(greeting.role.epoch);
     const State before = state_of(*parts_.access.catalogue());
+    const bool is_source = CO_TRY(co_await parts_.peer.has_stamps(greeting.seen));
+    is_source_ = is_source;
+    if (!is_source) {
+        greeting.role.wants_switch = false;
+        CO_TRY(co_await skip_keyspace_ids(greeting.next_keyspace));
+    }
     bool has_reached = false;
     if (before.role.wants_switch && greeting.role.phase == Phase::HandedOver) {
         const auto reached = co_await parts_.mirror.has_reached(greeting.role.ends);

@@ -36,13 +36,16 @@ public:
     // Call when this node begins to lead, or the site gets a peer.
     void forget();
 
+    // Returns true if the standby has writes that this site lacks.
+    bool has_diverged() const { return is_source_ == false; }
     admin::SitePeer status() const;
     Progress own_progress() const;
     // The progress that the other site has reported, with the time since then added to its lag.
     Progress peer_progress() const;
 
 private:
-    port::Task<Greeting> own_greeting();
+    port::Task<Result<Greeting>> own_greeting();
+    port::Task<Result<>> skip_keyspace_ids(KeyspaceId next);
     port::Task<Result<>> react(Greeting greeting, bool is_reply);
     port::Task<> adopt_authority();
 
@@ -51,8 +54,9 @@ private:
     std::map<NodeId, uint16_t> http_ports_;
     Instant ports_asked_at_{};
     std::optional<Greeting> last_;
-    Instant received_at_{};  // of `last_`
-    Instant answered_at_{};  // the last reply to a call of this node, or else forget()
+    Instant received_at_{};          // of `last_`
+    Instant answered_at_{};          // the last reply to a call of this node, or else forget()
+    std::optional<bool> is_source_;  // this site has the stamps of `last_`
     bool answers_ = false;
     std::string error_;
 };

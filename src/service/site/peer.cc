@@ -1,5 +1,8 @@
 #include "service/site/peer.h"
 
+#include "base/mutant.h"
+#include "service/stream/system_keys.h"
+
 namespace asterias::site {
 namespace {
 
@@ -52,7 +55,7 @@ port::Task<Result<Greeting>> Peer::greet(Greeting own) {
 port::Task<Result<Founding>> Peer::founding() { return ask<Founding>(Question::Found, {}); }
 
 port::Task<Result<stream::Run>> Peer::entries(GroupId group, LogIndex after, size_t bytes) {
-    const StreamCall call{.group = group, .index = after.value, .bytes = bytes};
+    const StreamCall call{.group = group, .index = after.value, .bytes = bytes, .seen = seen_};
     auto run = co_await ask<stream::Run>(Question::Entries, stream::encode(call));
     if (run && (run->group != group || run->after != after))
         co_return fail(Errc::Corrupt, "the primary has sent other entries than those asked for");
@@ -61,20 +64,28 @@ port::Task<Result<stream::Run>> Peer::entries(GroupId group, LogIndex after, siz
 
 port::Task<Result<stream::Slice>> Peer::slice(GroupId group, stream::KeyRange range,
                                               LogIndex at_least) {
-    const StreamCall call{.group = group, .index = at_least.value, .range = std::move(range)};
-    return ask<stream::Slice>(Question::Slice, stream::encode(call));
+    const StreamCall call{
+        .group = group, .index = at_least.value, .range = std::move(range), .seen = seen_};
+    auto found = co_await ask<StampedSlice>(Question::Slice, stream::encode(call));
+    if (!found) co_return std::unexpected(found.error());
+    seen_.add(found->stamp);
+    co_return std::move(found->slice);
 }
 
 port::Task<Result<std::vector<stream::Moment>>> Peer::moments(uint64_t after) {
-    const StreamCall call{.index = after};
+    const StreamCall call{.index = after, .seen = seen_};
     auto found = co_await ask<Moments>(Question::Moments, stream::encode(call));
+    if (found || found.error().code == Errc::Conflict) has_diverged_ = !found;
     if (!found) co_return std::unexpected(found.error());
+    // The new stamp covers those that the call has demanded.
+    if (found->stamp.author != 0 && seen_ == call.seen) seen_ = {};
+    seen_.add(found->stamp);
     co_return std::move(found->all);
 }
 
 void Peer::release(stream::Reader, const std::vector<stream::Position>& positions) {
     if (access_.closing() || std::exchange(is_releasing_, true)) return;
-    access_.scope().spawn("site.release", send_release({.positions = positions}));
+    access_.scope().spawn("site.release", send_release({.positions = positions, .seen = seen_}));
 }
 
 port::Task<> Peer::send_release(StreamCall call) {
@@ -82,8 +93,30 @@ port::Task<> Peer::send_release(StreamCall call) {
     is_releasing_ = false;
 }
 
-port::Task<Result<Bytes>> answer_from(stream::Source& source, Question question, Bytes body) {
+port::Task<Result<bool>> Peer::has_stamps(stream::Lineage stamps) {
+    if (stamps.stamps.empty() || MUTANT(standby_stamps_ignored)) co_return true;
+    const auto own = CO_TRY(co_await stream::read_lineage(access_, stream::Reader::Standby));
+    co_return own.value.has(stamps);
+}
+
+// If another stamp wins the race, that one has also committed after the data was read.
+port::Task<Result<stream::Stamp>> Peer::stamp() {
+    constexpr stream::Reader kReader = stream::Reader::Standby;
+    if (author_ == 0) author_ = access_.shard().entropy().next() | 1;
+    auto own = CO_TRY(co_await stream::read_lineage(access_, kReader));
+    own.value.add({author_, own.value.count_of(author_) + 1});
+    const bool is_written = CO_TRY(co_await stream::write_lineage(access_, kReader, own));
+    if (!is_written) own = CO_TRY(co_await stream::read_lineage(access_, kReader));
+    if (own.value.stamps.empty()) co_return fail(Errc::Unavailable, "no stamp was stored");
+    co_return own.value.stamps.back();
+}
+
+port::Task<Result<Bytes>> Peer::answer_from(stream::Source& source, Question question, Bytes body) {
     const StreamCall call = CO_TRY(stream::decode<StreamCall>(body));
+    const bool is_source = CO_TRY(co_await has_stamps(call.seen));
+    if (!is_source)
+        co_return fail(Errc::Conflict,
+                       "the primary lacks writes that the standby has. See asterias why");
     const LogIndex index(call.index);
     if (question == Question::Entries) {
         const auto run = co_await source.entries(
@@ -92,14 +125,16 @@ port::Task<Result<Bytes>> answer_from(stream::Source& source, Question question,
         co_return stream::encode(*run);
     }
     if (question == Question::Slice) {
-        const auto slice = co_await source.slice(call.group, call.range, index);
-        if (!slice) co_return std::unexpected(slice.error());
-        co_return stream::encode(*slice);
+        StampedSlice reply;
+        reply.slice = CO_TRY(co_await source.slice(call.group, call.range, index));
+        if (reply.slice.applied > index) reply.stamp = CO_TRY(co_await stamp());
+        co_return stream::encode(reply);
     }
     if (question == Question::Moments) {
-        auto all = co_await source.moments(call.index);
-        if (!all) co_return std::unexpected(all.error());
-        co_return stream::encode(Moments{std::move(*all)});
+        Moments reply;
+        reply.all = CO_TRY(co_await source.moments(call.index));
+        if (!reply.all.empty()) reply.stamp = CO_TRY(co_await stamp());
+        co_return stream::encode(reply);
     }
     if (question != Question::Release)
         co_return fail(Errc::Unsupported, "it runs an earlier version, which lacks this call");

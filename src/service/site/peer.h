@@ -32,7 +32,18 @@ public:
     port::Task<Result<std::vector<stream::Moment>>> moments(uint64_t after) override;
     void release(stream::Reader reader, const std::vector<stream::Position>& positions) override;
 
+    // The stamps that each call of the stream demands of the primary. Its replies add to them.
+    stream::Lineage& seen() { return seen_; }
+    // Returns true if the primary lacked one of them at its last answer.
+    bool has_diverged() const { return has_diverged_ && !seen_.stamps.empty(); }
+
+    // Answers one of the other site's four calls of the stream. `source` outlives the task.
+    port::Task<Result<Bytes>> answer_from(stream::Source& source, Question question, Bytes body);
+    // Returns true if this cluster has all data that a standby with these stamps has received.
+    port::Task<Result<bool>> has_stamps(stream::Lineage stamps);
+
 private:
+    port::Task<Result<stream::Stamp>> stamp();
     template <typename Reply>
     port::Task<Result<Reply>> ask(Question question, Bytes body);
     port::Task<Result<Bytes>> send(Question question, Bytes body);
@@ -40,11 +51,10 @@ private:
 
     node::ClusterAccess& access_;
     std::unique_ptr<Link> link_;
-    bool is_releasing_ = false;
+    stream::Lineage seen_;
+    uint64_t author_ = 0;  // of the stamps of this process
+    bool is_releasing_ = false, has_diverged_ = false;
 };
-
-// Answers one of the four calls of a Peer from `source`, which outlives the task.
-port::Task<Result<Bytes>> answer_from(stream::Source& source, Question question, Bytes body);
 
 // Asks the primary of a token for what a new standby needs. The token is not spent by that. `link`
 // outlives the task.

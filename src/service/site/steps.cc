@@ -38,7 +38,7 @@ port::Task<bool> Steps::take() {
         const std::function<bool()> goes_on = [this] {
             return parts_.leads() && phase_of(*parts_.access.catalogue()) == Phase::Following;
         };
-        co_await parts_.mirror.follow(parts_.peer, goes_on);
+        co_await parts_.mirror.follow(parts_.peer, parts_.peer.seen(), goes_on);
         co_return true;
     }
     const Result<Finished> finished = co_await work(role);

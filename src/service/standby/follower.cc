@@ -1,5 +1,6 @@
 #include "service/standby/follower.h"
 
+#include "core/site/state.h"
 #include "core/standby/batches.h"
 #include "core/standby/keyspaces.h"
 #include "service/node/identity/keyspaces.h"
@@ -8,7 +9,7 @@
 namespace asterias::standby {
 namespace {
 
-constexpr Duration kCopyTimeOfRound = seconds(2);
+constexpr Duration kCopyTimeOfRound = seconds(2), kRecordingLook = milliseconds(2);
 
 // Returns the copies of `ap` keyspaces that begin empty on another node.
 std::vector<GroupId> moved_copies(const catalogue::Catalogue& before,
@@ -51,6 +52,7 @@ port::Task<Result<>> Follower::begin() {
     const Record& record = claim_.record();
     if (record.stage != Record::Stage::Following)
         co_return vital(fail(Errc::Conflict, "this site has been promoted"));
+    seen_ = record.seen;
     CO_TRY(vital(co_await finish_moment(groups_)));
     if (const auto& moment = claim_.record().moment) tally_.note_moment(*moment, std::nullopt);
     co_return Result<>();
@@ -82,10 +84,27 @@ port::Task<Result<>> Follower::choose_moment() {
     co_return Result<>();
 }
 
+// Many groups copy at once, and share one write of the record.
+port::Task<Result<>> Follower::record_stamps() {
+    const stream::Lineage needed = seen_;
+    while (is_recording_ && !access_.closing())
+        co_await access_.pause(kRecordingLook);
+    if (claim_.record().seen.has(needed)) co_return Result<>();
+    Claim::Change note = [this](Record& record, catalogue::Catalogue&) -> Result<> {
+        record.seen = seen_;
+        return {};
+    };
+    is_recording_ = true;
+    Result<> stored = co_await claim_.store(std::move(note));
+    is_recording_ = false;
+    co_return vital(std::move(stored));
+}
+
 port::Task<Result<>> Follower::stage_moment() {
     has_work_left_ =
         CO_TRY(co_await system_.advance_to(source_, moment_->find(kSystemGroup)->index));
     if (!has_work_left_) co_return Result<>();
+    CO_TRY(co_await record_stamps());
     const catalogue::Catalogue source = CO_TRY(system_.catalogue());
     CO_TRY(vital(co_await system_.store_users(claim_, source)));
     CO_TRY(vital(co_await place_groups(source)));
@@ -165,6 +184,7 @@ port::Task<Result<>> Follower::stage_group(GroupId group, LogIndex end, Instant 
         stream::Slice slice = CO_TRY(co_await source_.slice(group, rest, cursor.after));
         if (slice.applied < cursor.after)
             co_return fail(Errc::Corrupt, "the primary has sent older rows than those asked for");
+        CO_TRY(co_await record_stamps());
         std::vector<Order> orders = orders_for(cursor, std::move(slice));
         cursor = orders.back().cursor;
         for (const Order& order : orders)
@@ -193,6 +213,11 @@ port::Task<Result<>> Follower::record_and_apply(Bytes source, std::vector<Mark> 
         record.marks.insert(record.marks.end(), marks.begin(), marks.end());
         record.is_adopted &= record.catalogue == source;
         record.catalogue = source;
+        if (!record.moment) {
+            site::State state = site::state_of(own);
+            state.copy = record.epoch;
+            own = TRY(site::with_state(own, state));
+        }
         record.moment = moment_;
         return {};
     };

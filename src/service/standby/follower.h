@@ -5,6 +5,7 @@
 //    has dropped, also stages a copy of its rows. That may take many rounds, and the other groups
 //    keep staging meanwhile, so the primary need not keep their entries.
 // 3. If all groups are exactly at the moment, it is recorded in `system`, and then applied.
+// 4. Nothing is staged before its stamp is recorded (core/stream/lineage.h).
 // Threading: shard 0. The object and the references outlive the tasks.
 #pragma once
 
@@ -26,9 +27,14 @@ struct Tally {
 
 class Follower {
 public:
-    Follower(node::ClusterAccess& access, stream::Source& source, SystemImage& system, Tally& tally,
-             Log log)
-        : access_(access), source_(source), system_(system), tally_(tally), log_(log) {}
+    Follower(node::ClusterAccess& access, stream::Source& source, stream::Lineage& seen,
+             SystemImage& system, Tally& tally, Log log)
+        : access_(access),
+          source_(source),
+          seen_(seen),
+          system_(system),
+          tally_(tally),
+          log_(log) {}
 
     // Takes the claim, and finishes the moment that an earlier follower has recorded.
     port::Task<Result<>> begin();
@@ -39,6 +45,7 @@ public:
 
 private:
     port::Task<Result<>> choose_moment();
+    port::Task<Result<>> record_stamps();
     port::Task<Result<>> stage_moment();
     port::Task<Result<>> place_groups(const catalogue::Catalogue& source);
     port::Task<Result<>> stage_group(GroupId group, LogIndex end, Instant copy_until);
@@ -50,6 +57,7 @@ private:
 
     node::ClusterAccess& access_;
     stream::Source& source_;
+    stream::Lineage& seen_;
     SystemImage& system_;
     Tally& tally_;
     Log log_;
@@ -59,7 +67,7 @@ private:
     Instant received_;
     bool has_work_left_ = false;  // a round at the same moment would get further
     bool has_copied_ = false;     // rows, in this round
-    bool is_spent_ = false;
+    bool is_spent_ = false, is_recording_ = false;
 };
 
 }  // namespace asterias::standby

@@ -62,7 +62,8 @@ Mirror::Mirror(node::ClusterAccess& access, Registry& registry, Log log)
 
 Mirror::~Mirror() = default;
 
-port::Task<> Mirror::follow(stream::Source& source, std::function<bool()> goes_on) {
+port::Task<> Mirror::follow(stream::Source& source, stream::Lineage& seen,
+                            std::function<bool()> goes_on) {
     node::ClusterAccess& access = impl_->access;
     Tally& tally = impl_->tally;
     tally.shown = {};
@@ -71,7 +72,9 @@ port::Task<> Mirror::follow(stream::Source& source, std::function<bool()> goes_o
     Backoff backoff(kFirstRetry, kLastRetry);
     while (!access.closing() && goes_on()) {
         const bool begins = !follower || follower->is_spent();
-        if (begins) follower.emplace(access, source, system, tally, impl_->log);
+        // The image may have entries whose stamp the last follower could not record.
+        if (begins) system = {};
+        if (begins) follower.emplace(access, source, seen, system, tally, impl_->log);
         port::Task<Result<>> step = begins ? follower->begin() : follower->round();
         const Result<> done = co_await std::move(step);
         if (done && !begins) {

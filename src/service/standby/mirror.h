@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "base/metrics.h"
+#include "core/stream/lineage.h"
 #include "service/stream/source.h"
 
 namespace asterias::node {
@@ -43,8 +44,10 @@ public:
     ~Mirror();
 
     // Phase::Following. Copies the groups of `source` and applies its moments, until `goes_on`
-    // returns false or the node stops. It retries after every error. `source` outlives the task.
-    port::Task<> follow(stream::Source& source, std::function<bool()> goes_on);
+    // returns false or the node stops. It retries after every error. `source` demands the stamps
+    // in `seen` of the primary, and adds those that it receives. Both outlive the task.
+    port::Task<> follow(stream::Source& source, stream::Lineage& seen,
+                        std::function<bool()> goes_on);
     Following following() const;
 
     // Any phase and any node. Returns the moment that was recorded last, also after a promotion.

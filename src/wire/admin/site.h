@@ -29,9 +29,10 @@ struct Site {
     // The rest describes the standby of the pair, at either site.
     std::optional<int64_t> lag_ms{}, moment_ms{};  // missing before the first moment
     uint64_t groups_to_copy = 0, copied_bytes = 0;
+    bool diverged = false;  // it has writes that the primary lacks, and has stopped following
     JSON_FIELDS(role, phase, epoch, invites, wants_switch, switch_failure, waits_for,
                 peer_may_write, lacks_schedule, peer, lag_ms, moment_ms, groups_to_copy,
-                copied_bytes)
+                copied_bytes, diverged)
 };
 
 }  // namespace asterias::admin

@@ -44,6 +44,9 @@ function scheduleCard(status) {
     status.gaps.map(({ from_ms, to_ms }) =>
       h("p", `There is a gap from ${time(from_ms)} to ${to_ms ? time(to_ms) : "now"}.`),
     ),
+    (status.inexact ?? []).map(({ from_ms, to_ms }) =>
+      h("p", `A restore needs --inexact from ${time(from_ms)} to ${to_ms ? time(to_ms) : "now"}.`),
+    ),
   );
 }
 
