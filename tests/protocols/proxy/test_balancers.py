@@ -223,6 +223,13 @@ def test_a_bucket_policy_judges_the_client_of_a_balancer(node, door, method, tar
     if target == "/office/k":
         for header in "X-Forwarded-For", "X-Real-IP":
             assert list(statuses(HOST, inner, outer, header=header)) == [200, 403]
+        chains = f"{inner}, {inner}", f"{outer}, {inner}", ",".join([outer, *9 * [inner]])
+        assert list(statuses(HOST, *chains)) == [200, 403, 403]
+        denial["Condition"] = {"Bool": {"aws:SecureTransport": "false"}}
+        node.call("FILE.POLICY", "office", "SET", json.dumps({"Statement": [denial]}))
+        for source, wanted in (SENDS_HEADERS, [200, 403]), (HOST, [403, 403]):
+            assert list(statuses(source, "https", "http", header="X-Forwarded-Proto")) == wanted
+        node.call("FILE.POLICY", "office", "SET", "")
 
 
 def test_requests_of_http2_meet_the_same_rules(node, site):

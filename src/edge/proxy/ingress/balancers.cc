@@ -15,6 +15,20 @@ const char* header_of(route::ForwardedBy kind) {
     return kind == route::ForwardedBy::Forwarded ? "forwarded" : "x-forwarded-for";
 }
 
+// Behind several proxies, any of the hops may be the client. Each address costs an evaluation of
+// the policy, so the earlier hops of a long list count as 0.0.0.0.
+void add_claims(const http::Message& request, route::ForwardedBy kind,
+                std::vector<std::string>& claimed) {
+    constexpr size_t kHopsJudged = 4;
+    static const auto kAnywhere = route::TrustedNetworks::parse("0.0.0.0/0,::/0").value();
+    const std::string list = route::relay_of(request, kind, kAnywhere).hops;
+    const auto hops = http::items_of(list);
+    const size_t skipped = hops.size() - std::min(hops.size(), kHopsJudged);
+    if (hops.empty() || skipped > 0) claimed.emplace_back("0.0.0.0");
+    for (size_t i = skipped; i < hops.size(); ++i)
+        claimed.emplace_back(hops[i]);
+}
+
 }  // namespace
 
 Balancers::Balancers(const Options& options)
@@ -40,10 +54,12 @@ std::vector<std::string> Balancers::operator()(const http::Head& head,
         peer.is_relayed = !is_balancer_local || !peer.has_loopback_address();
         return {};
     }
+    if (from && trusted_.has(from->host))
+        peer.is_encrypted =
+            route::relay_of(request, header_, trusted_).is_encrypted.value_or(peer.is_encrypted);
     std::vector<std::string> claimed;
     for (const auto kind : {route::ForwardedBy::XForwarded, route::ForwardedBy::Forwarded})
-        if (request.header(header_of(kind)))
-            claimed.push_back(relayed_address(route::relay_of(request, kind, {})).host);
+        if (request.header(header_of(kind))) add_claims(request, kind, claimed);
     if (const auto real = names::Ip::parse(request.header("x-real-ip").value_or("")))
         claimed.push_back(real->text());
     return claimed;
