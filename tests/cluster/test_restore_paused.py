@@ -132,6 +132,23 @@ def test_nothing_expires_until_the_release(old, cluster):
     assert not told(node, "restore", "--release")["was_paused"]
 
 
+def test_the_backup_of_a_paused_restore_keeps_its_clock(old, start_cluster, tmp_path):
+    first, second = (start_cluster(nodes=1).nodes[0] for _ in range(2))
+    asterias(first, "restore", old.store, "--paused")
+    asterias(first, "backup", tmp_path / "again")
+    asterias(second, "restore", tmp_path / "again", "--paused")
+    assert short_lived(second) == SHORT_LIVED
+
+
+@pytest.mark.cluster(nodes=1)
+def test_a_repeated_release_names_a_server_that_has_not_started(node):
+    entry = "sql/shop/databases", "sql-db-shop", "127.0.0.1", 0, "ATTRIBUTE", "generation", 1
+    for words in ("SERVICE.REGISTER", *entry), ("FILE.CREATE", "sql"), ("JOB.LIST",):
+        surely(node, *words)
+    said = asterias(node, "restore", "--release", code=CHECK_FAILED)
+    assert "sql restore shop --in-place" in said
+
+
 def test_a_restore_names_all_obstacles_and_losses_before_it_writes(old, start_cluster):
     cluster = start_cluster(nodes=1, keyspaces=["cart", "live"], options=["--value-bytes-max=1KiB"])
     (node,) = cluster.nodes

@@ -11,7 +11,7 @@ namespace {
 // The lowest one that can hold the manifest is written, so that earlier versions read it.
 constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3, kModesFormat = 4,
                   kLateFilesFormat = 5, kEraFormat = 6, kIncompleteSqlFormat = 7,
-                  kWithoutSecretsFormat = 8, kIdentityFormat = 9;
+                  kWithoutSecretsFormat = 8, kIdentityFormat = 9, kPausedFormat = 10;
 
 template <typename T>
 uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
@@ -54,6 +54,7 @@ Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
 }
 
 uint8_t format_of(const Manifest& manifest) {
+    if (manifest.paused_ms) return kPausedFormat;
     if (manifest.identity != trust::Identity()) return kIdentityFormat;
     if (!manifest.without_secrets.empty()) return kWithoutSecretsFormat;
     if (!manifest.incomplete_sql.empty()) return kIncompleteSqlFormat;
@@ -120,6 +121,7 @@ Bytes encode(const Manifest& manifest) {
     for (const std::string& name : manifest.without_secrets)
         out.bytes(name);
     if (format >= kIdentityFormat) out.bytes(encode(manifest.identity).view());
+    if (format >= kPausedFormat) out.varint(manifest.paused_ms);
     for (const std::string& name : manifest.left_out)
         out.bytes(name);
     return out.take();
@@ -128,7 +130,7 @@ Bytes encode(const Manifest& manifest) {
 Result<Manifest> decode_manifest(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && (format < kFormat || format > kIdentityFormat))
+    if (in.ok() && (format < kFormat || format > kPausedFormat))
         return fail(Errc::Unsupported, "it has format " + std::to_string(format) +
                                            "; use a newer version of asterias");
     Manifest manifest{in.bytes().str(), in.bytes().str(), in.bytes().str(), in.varint()};
@@ -144,6 +146,7 @@ Result<Manifest> decode_manifest(const Bytes& bytes) {
     for (uint64_t n = format >= kWithoutSecretsFormat ? in.varint() : 0; n > 0 && in.ok(); --n)
         manifest.without_secrets.push_back(in.bytes().str());
     if (format >= kIdentityFormat) manifest.identity = TRY(trust::decode_identity(in.bytes()));
+    if (format >= kPausedFormat) manifest.paused_ms = in.varint();
     while (in.ok() && !in.at_end())
         manifest.left_out.push_back(in.bytes().str());
     if (!in.ok() || manifest.keyspaces.empty() || manifest.keyspaces.front().name != "default")

@@ -66,6 +66,7 @@ struct Manifest {
     // The things whose secrets it lacks, such as "certificate shop".
     std::vector<std::string> without_secrets{};
     trust::Identity identity{};
+    uint64_t paused_ms = 0;  // the time at which the clock of a paused restore stood, or 0
     bool operator==(const Manifest&) const = default;
 
     std::vector<Chunk> chunks() const;

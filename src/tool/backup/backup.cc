@@ -117,6 +117,9 @@ public:
                          "have changed, or it was out of reach");
         }
         if (const uint64_t era = TRY(cluster_.era()); era > manifest_.began_ms) manifest_.era = era;
+        // A backup must also succeed while `system` has no leader.
+        if (const auto pause = cluster_.ask_about_pause("GET", ""))
+            manifest_.paused_ms = pause->number("clock_ms");
         manifest_.late_files = TRY(wal_.save(directory_));
         manifest_.incomplete_sql = wal_.incomplete();
         const auto lacks = TRY(save_identity(cluster_, directory_.is_encrypted(), manifest_));

@@ -114,6 +114,13 @@ Result<std::string> BackupCluster::order(const std::string& path) {
 
 Result<uint64_t> BackupCluster::era() { return TRY(get("/v1/keyspace")).number("era"); }
 
+Result<json::Value> BackupCluster::ask_about_pause(const char* method, const std::string& query) {
+    const HttpAnswer answer = TRY(ask_http(method, "/v1/pause" + query));
+    if (answer.code == 404) return json::Value();
+    if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
+    return json::parse(Bytes::copy(answer.body));
+}
+
 Result<uint64_t> BackupCluster::level() { return TRY(get("/v1/upgrade")).number("level"); }
 
 Result<uint64_t> BackupCluster::begin_era(uint64_t after, const std::string& keyspace) {

@@ -78,6 +78,8 @@ public:
     Result<uint64_t> begin_era(uint64_t after, const std::string& keyspace);
     // Returns the kv::Level of the formats that the cluster may store.
     Result<uint64_t> level();
+    // Returns null if the node lacks the route /v1/pause.
+    Result<json::Value> ask_about_pause(const char* method, const std::string& query);
 
     struct Slice {
         std::string next;  // the next cursor, or empty at the end

@@ -11,15 +11,6 @@
 namespace asterias::app {
 namespace {
 
-// Returns null if the node lacks the route.
-Result<json::Value> ask_about_pause(BackupCluster& cluster, const char* method,
-                                    const std::string& query) {
-    const HttpAnswer answer = TRY(cluster.ask_http(method, "/v1/pause" + query));
-    if (answer.code == 404) return json::Value();
-    if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
-    return json::parse(Bytes::copy(answer.body));
-}
-
 // The rest of such a restore would expire while it is loaded.
 Result<> check_no_restore_runs(BackupCluster& cluster, const std::vector<LiveKeyspace>& all) {
     for (const LiveKeyspace& live : all) {
@@ -50,13 +41,13 @@ Result<Outlook> outlook_of(BackupCluster& cluster, const std::vector<LiveKeyspac
 }  // namespace
 
 Result<std::optional<catalogue::Pause>> pause_of(BackupCluster& cluster) {
-    const json::Value state = TRY(ask_about_pause(cluster, "GET", ""));
+    const json::Value state = TRY(cluster.ask_about_pause("GET", ""));
     if (!state.boolean("paused")) return std::nullopt;
     return catalogue::Pause{static_cast<int64_t>(state.number("clock_ms")), state.string("origin")};
 }
 
 Result<std::vector<std::string>> obstacles_to_pause(BackupCluster& cluster) {
-    const json::Value state = TRY(ask_about_pause(cluster, "GET", "?obstacles=1"));
+    const json::Value state = TRY(cluster.ask_about_pause("GET", "?obstacles=1"));
     std::vector<std::string> all;
     if (!state.has("paused")) all.emplace_back("--paused needs nodes of version 0.4 or later");
     for (const json::Value& one : state.array("obstacles"))
@@ -66,8 +57,9 @@ Result<std::vector<std::string>> obstacles_to_pause(BackupCluster& cluster) {
 
 Result<> begin_pause(RestoreJob& job) {
     const archive::Manifest& manifest = job.source.manifest();
-    catalogue::Pause pause{static_cast<int64_t>(manifest.began_ms),
-                           job.is_whole() ? manifest.cluster : ""};
+    catalogue::Pause pause{
+        static_cast<int64_t>(manifest.paused_ms ? manifest.paused_ms : manifest.began_ms),
+        job.is_whole() ? manifest.cluster : ""};
     // A later time would let the data of an earlier restore expire.
     if (job.earlier_pause && job.has_neighbours) {
         pause.clock_ms = std::min(pause.clock_ms, job.earlier_pause->clock_ms);
@@ -75,7 +67,7 @@ Result<> begin_pause(RestoreJob& job) {
     }
     const std::string query = fmt::format("?op=begin&clock_ms={}&origin={}", pause.clock_ms,
                                           percent_encoded(pause.origin));
-    if (TRY(ask_about_pause(job.cluster, "POST", query)).boolean("paused")) return {};
+    if (TRY(job.cluster.ask_about_pause("POST", query)).boolean("paused")) return {};
     return fail(Errc::Conflict, "the node has not confirmed the pause, so nothing was restored");
 }
 
@@ -118,6 +110,14 @@ Result<int> release_restore(const RestoreOptions& options, const Caller& caller)
         std::puts(caller.json ? document.text().c_str() : text);
         return kDone;
     };
+    std::vector<archive::Keyspace> present;
+    std::ranges::transform(all, std::back_inserter(present), &LiveKeyspace::settings);
+    if (!pause && may_have_postgresql(present)) {
+        const auto doors = RedisDoors::make(options.link.access, caller);
+        if (!doors) return doors.error();
+        if (const auto running = sql::expect_revived(*doors, caller); !running)
+            return running.error();
+    }
     if (!pause) return finish("This cluster is not paused.");
     TRY(check_no_restore_runs(cluster, all));
     if (options.dry_run) {
@@ -126,10 +126,8 @@ Result<int> release_restore(const RestoreOptions& options, const Caller& caller)
         outlook.add_to(document);
         return finish("The cluster can be released. Nothing was changed.");
     }
-    TRY(ask_about_pause(cluster, "POST", "?op=release"));
+    TRY(cluster.ask_about_pause("POST", "?op=release"));
     std::vector<std::string> notes;
-    std::vector<archive::Keyspace> present;
-    std::ranges::transform(all, std::back_inserter(present), &LiveKeyspace::settings);
     if (!pause->origin.empty() && may_have_postgresql(present))
         if (const int code = start_postgresql(cluster, options, caller, pause->origin, notes))
             return code;

@@ -143,6 +143,21 @@ Outcome<Revival> revive_restored(const app::RedisDoors& doors, const app::Caller
     return done;
 }
 
+Outcome<> expect_revived(const app::RedisDoors& doors, const app::Caller& caller) {
+    Site site({app::RetryingLink(doors), caller}, caller);
+    const Servers all = TRY(site.servers());
+    std::string commands;
+    for (const Server& server : all.all())
+        if (!server.is_dropped() && !server.find(Role::Primary))
+            commands += "\n  " + in_place_command(server.name);
+    if (commands.empty()) return {};
+    return site.fail(
+        app::kCheckFailed,
+        "this cluster is not paused, but a PostgreSQL server has no primary. If that server has"
+        " not run since the restore, start it from its backups:" +
+            commands);
+}
+
 Outcome<std::vector<std::string>> revive(const app::AccessOptions& access,
                                          const app::Caller& caller,
                                          std::span<const stream::WalPosition> wal) {
