@@ -13,4 +13,5 @@ def test_openapi_describes_every_operator_route_and_each_one_answers(cluster):
         assert name == "status" or f"/v1/{name}" in paths
         assert json.loads(fetch(address, f"/v1/admin/{name}")), name
     op = paths["/v1/admin/keyspace"]["post"]["parameters"][0]
-    assert (op["name"], op["schema"]["enum"]) == ("op", ["create", "drop", "set", "restored"])
+    assert op["name"] == "op"
+    assert op["schema"]["enum"] == ["create", "drop", "set", "check", "restored"]

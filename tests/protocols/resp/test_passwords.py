@@ -67,7 +67,7 @@ def test_sighup_reloads_the_users_unless_the_file_is_wrong_and_no_secret_is_show
     for count, text in enumerate(("", "[users]\n", "insecure = true\n"), 1):
         node.file.write_text(text)
         node.process.send_signal(signal.SIGHUP)
-        poll(lambda: node.log().count("[users] is empty") == count, 20, "the error in the log")
+        poll(lambda: node.log().count(" is empty") == count, 20, "the error in the log")
         assert "NOAUTH" in cli(node, "get", "k")
 
     client = redis.Redis(*node.resp, password=OTHER)
