@@ -86,7 +86,8 @@ def test_every_feature_goes_back_to_a_cold_copy(with_sql, tmp_path):
         asterias(node, "backup", "schedule", "--off")
         run("backup", "verify", *store, code=0)
         with new_cluster(1, with_sql, kind=Secured, like=cluster) as other:
-            asterias(other.nodes[0], "restore", *store)
+            notes = told(other.nodes[0], "restore", *store)["notes"]
+            assert any(f"--timeline {first}" in note for note in notes)
             expect_new_history(other)
         site(standby, "promote")
         expect_new_history(standby)
@@ -127,3 +128,22 @@ def test_a_clone_of_a_running_machine_leaves_the_original_alone(cluster, start_c
     for name, timeline, wanted in ("a", first, [b"1", None]), ("b", second, [None, b"1"]):
         asterias(node, *restore, name, "--timeline", timeline)
         assert node.call("MGET", f"{name}:original", f"{name}:clone") == wanted
+
+
+@pytest.mark.cluster(nodes=1, options=QUICK)
+def test_a_primary_goes_back_to_the_time_when_it_was_the_standby(cluster, start_cluster):
+    other = start_cluster(Standby(site(cluster, "invite")["token"], nodes=1, options=QUICK))
+    (first,), (second,) = cluster.nodes, other.nodes
+    write_through(first, other, "early")
+    second.terminate()
+    copy = copy_of(second)
+    other.revive(second)
+    site(other, "promote")
+    write_through(second, cluster, "late")
+    go_back(other, copy)
+    await_finding(first, "standby-diverged")
+    site(cluster, "promote", "--force", "--yes")
+    poll(lambda: site(other)["diverged"], 60, "the refusal of the old stamps")
+    site(other, "follow", "--discard", "--yes")
+    write_through(first, other, "last")
+    assert second.call("MGET", "early", "late") == [b"1", b"1"]

@@ -15,6 +15,7 @@
 #include "tool/sql/founding.h"
 #include "tool/sql/revive.h"
 #include "wire/admin/site.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -123,6 +124,8 @@ void check_postgres(const Invocation& call, admin::Plan& plan) {
     if (!jobs) return;
     sql::Site here(std::move(*jobs), caller);
     const auto servers = here.try_servers();
+    // A standby refuses to create the keyspace of the names, without which there is no server.
+    if (!servers && errors::is(servers.error().context, errors::ReadOnly)) return;
     if (!servers) return caller.tell("PostgreSQL was not checked: " + servers.error().context);
     std::vector<std::string> names;
     for (const sql::Server& server : servers->all()) {

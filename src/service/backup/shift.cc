@@ -114,7 +114,8 @@ port::Task<Result<>> Shift::check_history() {
     if (!has_other) co_return Result<>{};
     end();
     const Recorded recorded = CO_TRY(co_await read_progress(access));
-    if (recorded.progress.shift == progress.shift) {
+    if (recorded.progress.shift == progress.shift &&
+        recorded.progress.timeline == progress.timeline) {
         Progress next = next_timeline(recorded.progress);
         next.earlier.clear();  // the other cluster may be the one that is in use
         next.later.is_fork = true;

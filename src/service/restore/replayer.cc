@@ -302,6 +302,25 @@ port::Task<Result<>> find_authority(Reader& reader, const History& history, Repl
     co_return Result<>();
 }
 
+// The store cannot tell disks that went back from a clone, so the operator has to know of the other
+// branch. The caller awaits the task.
+port::Task<> note_fork(Reader& reader, const History& other, const Found& target,
+                       Replayed& result) {
+    if (other.timeline.id != result.timeline.parent) co_return;
+    const std::vector<backup::SegmentName> last = segments_to_search(other, std::nullopt);
+    for (const backup::SegmentName& name : last) {
+        const auto segment = co_await reader.segment_of(name);
+        if (!segment) continue;
+        if (!backup::is_one_history(segment->lineage, target.lineage))
+            result.notes.push_back(
+                "warning: this moment is of a cluster that was started from a copy of its disks"
+                " or was recovered, so it may lack the last writes of " +
+                describe(other) + ". If that copy was only a clone, restore with --timeline " +
+                backup::text_of_timeline(other.timeline.id));
+        break;
+    }
+}
+
 // Returns nothing if `result` is complete. The caller awaits the task.
 port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Engine& engine,
                                                        const ReplayOptions& options,
@@ -375,6 +394,8 @@ port::Task<Result<Replayed>> replay(Reader& reader, port::Engine& engine, Replay
     History& history = all[chosen];
     Replayed result{.timeline = history.timeline};
     Found target = CO_TRY(co_await find_moment(reader, history, options.wish, result.notes));
+    for (const History& other : all)
+        if (!options.wish.timeline) co_await note_fork(reader, other, target, result);
     const int64_t wanted_ms = options.wish.to_ms.value_or(target.moment.label_ms);
     for (int replays = 1;; ++replays) {
         const auto shortfall =

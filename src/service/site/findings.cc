@@ -118,6 +118,13 @@ std::vector<Finding> findings_of(const admin::Site& site) {
         all.emplace_back(FindingCode::StandbyCopying,
                          "the old primary does not follow this site yet",
                          "Run asterias site follow --discard there");
+    else if (!is_primary && site.peer->phase == site.phase && site.waits_for)
+        all.emplace_back(
+            FindingCode::StandbyDiverged,
+            "both sites are standbys, so no site takes writes. One was put back to a copy of "
+            "its disks from before its promotion",
+            "Run asterias site promote --force at the site whose data you keep, and then "
+            "asterias site follow --discard at the other");
     else if (auto found = about_standby(site))
         all.push_back(std::move(*found));
     return all;

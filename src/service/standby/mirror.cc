@@ -5,6 +5,7 @@
 #include "core/stream/codec.h"
 #include "service/standby/finish.h"
 #include "service/standby/follower.h"
+#include "service/stream/system_keys.h"
 
 namespace asterias::standby {
 namespace {
@@ -214,7 +215,10 @@ port::Task<Result<>> Mirror::rejoin(Bytes fork) {
             record.marks.push_back({group, index});
         return {};
     };
-    co_return co_await claim.store(std::move(begin));
+    // The logs of a standby do not continue the history that this site has stamped as the primary.
+    std::vector<kv::Command> forget{
+        on_key(kv::Op::Del, stream::lineage_key(stream::Reader::Standby))};
+    co_return co_await claim.store(std::move(begin), std::move(forget));
 }
 
 }  // namespace asterias::standby

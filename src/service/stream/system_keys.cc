@@ -6,10 +6,6 @@
 namespace asterias::stream {
 namespace {
 
-std::string_view lineage_key(Reader reader) {
-    return reader == Reader::Store ? "backup-lineage" : "standby-lineage";
-}
-
 kv::Command two_on_key(std::string_view key, kv::Op first, kv::Op second) {
     kv::Command both{.op = kv::Op::Batch};
     both.batch = {{.op = first, .keys = {Bytes::copy(key)}},

@@ -20,7 +20,10 @@ port::Task<Result<Versioned<Bytes>>> read_key(node::ClusterAccess& access, std::
 port::Task<Result<bool>> write_key(node::ClusterAccess& access, std::string_view key,
                                    Versioned<Bytes> next);
 
-// The same for the lineage of a reader. Errors: also Corrupt, Unsupported.
+constexpr std::string_view lineage_key(Reader reader) {
+    return reader == Reader::Store ? "backup-lineage" : "standby-lineage";
+}
+// These read and write that key. Errors: also Corrupt, Unsupported.
 port::Task<Result<Versioned<Lineage>>> read_lineage(node::ClusterAccess& access, Reader reader);
 port::Task<Result<bool>> write_lineage(node::ClusterAccess& access, Reader reader,
                                        const Versioned<Lineage>& next);
