@@ -390,6 +390,7 @@ PAGES: dict[str, Sequence[str]] = {
     **{f"/v1/{name}": [""] for name in "backup certificate identity upgrade user verify".split()},
     **dict.fromkeys("/metrics /metrics/queues /metrics/topics /v1/why /v1/events".split(), ["+"]),
     "/metrics/why": [""],
+    "/v1/pause": ["", "obstacles=1"],
     **{f"/v1/service/{name}": ["+"] for name in ("list", "find", "watch")},
     **{f"/v1/{name}/list": ["", "+prefix=shop"] for name in ("queue", "exchange", "topic")},
     **{f"/v1/flows/{name}": ["name=shop/order&id=r"] for name in ("show", "wait", "result")},
