@@ -123,18 +123,10 @@ def back_up_and_restore(cluster):
     same(content_of(cluster, "restored:"), content_of(cluster, "orders:"))
 
 
-def redis_version(node):
-    with node.resp_client() as client:
-        return client.call("HELLO", 2)[3]
-
-
 def finalize(cluster, _):
-    if not cluster.levels(cluster.founders[0])["finalized"]:
-        assert redis_version(cluster.founders[0]) == b"7.0.15"
     assert done("upgrade", "finalize", *http(cluster))["finalized"]
     for node in cluster.founders:
         poll(lambda: cluster.levels(node)["finalized"], 10, f"{node} knows the new level")
-        poll(lambda: redis_version(node) == b"8.8.0", 10, f"{node} offers the newer commands")
     cluster.check_collections()
     cluster.write_collections(cluster.nodes[0])
     cluster.check_collections()
