@@ -3,7 +3,7 @@ import random
 
 import pytest
 from _http import Http
-from _modes import PATIENCE, create, keyspace_output, with_evidence, write_everywhere
+from _modes import PATIENCE, create, keyspace_output, patiently, write_everywhere
 from _resp import Error, attempt, pipeline, refusal
 from _tap import poll
 
@@ -176,7 +176,7 @@ def test_a_keyspace_with_keys_is_dropped_only_by_force_and_comes_back_empty(clus
     poll(lambda: attempt(client, "GET", "gone:1") == b"v", PATIENCE, "the key that was kept")
     cluster.keyspace("drop", "gone", "--force")
     read = ("GET", "gone:1")
-    poll(lambda: with_evidence(client, *read)[1]["mode"] == "cp", PATIENCE, "the prefix is free")
+    poll(lambda: patiently(client, *read)[1].get("mode") == "cp", PATIENCE, "the prefix is free")
     create(cluster, "gone", "--mode", "ap")
     assert client.call(*read) is None
 
