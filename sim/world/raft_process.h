@@ -8,6 +8,7 @@
 #include "port/scope.h"
 #include "service/cluster/services.h"
 #include "service/node/node.h"
+#include "service/node/shard/node_shard.h"
 #include "sim/world/frame_faults.h"
 #include "sim/world/process.h"
 

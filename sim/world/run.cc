@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "service/node/shard/node_shard.h"
 #include "sim/check/checks.h"
 #include "sim/scenario/params.h"
 #include "sim/world/broker/clients.h"

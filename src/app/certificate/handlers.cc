@@ -8,7 +8,6 @@
 #include "facet/certificate/schedule.h"
 #include "runtime/epoll/tls/pki.h"
 #include "service/cluster/access.h"
-#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -37,18 +36,11 @@ port::Task<Result<std::string>> read_text(ClusterAccess& access, std::string key
     co_return page.items.empty() ? "" : page.items.front().text;
 }
 
-// Unlike ask_facet(), the router creates the keyspace on first use.
 port::Task<Result<bool>> swap_stored(ClusterAccess& access, certificate::Swap change) {
-    const auto reply = std::make_shared<std::optional<kv::Reply>>();
-    access.first().router().execute(
-        {command_of(change), {}, kCertificateCallTime, {}},
-        [reply](const execute::Outcome& outcome) { *reply = outcome.reply; });
-    while (!*reply && !access.closing())
-        co_await access.pause(milliseconds(5));
-    if (!*reply) co_return fail(Errc::Closed, "this node is stopping");
-    if ((*reply)->kind != kv::Reply::Kind::Error) co_return (*reply)->integer == 1;
-    const std::string text = (*reply)->text.str();
-    co_return fail(errors::is(text, errors::Unknown) ? Errc::Timeout : Errc::Unavailable, text);
+    kv::Command swap = command_of(change);
+    const auto reply = co_await access.ask_or_create_facet(std::move(swap), kCertificateCallTime);
+    if (!reply) co_return std::unexpected(reply.error());
+    co_return reply->integer == 1;
 }
 
 template <typename Record>
@@ -65,7 +57,7 @@ template <typename Record>
 AdminReply edit_record(ClusterAccess& access, Arguments arguments, std::string key,
                        Edit<Record> edit) {
     const runtime::OpenSslPki pki;
-    const Vault vault{pki, access.options().cipher};
+    const Vault vault{pki, access.cipher()};
     for (int tries = 0; tries < kSwapTries; ++tries) {
         const std::string old = CO_TRY(co_await read_text(access, key));
         const std::optional<Record> next =

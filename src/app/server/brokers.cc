@@ -1,5 +1,8 @@
 #include "app/server/brokers.h"
 
+#include "service/node/shard/options.h"
+#include "service/node/shard/status.h"
+
 namespace asterias::app {
 namespace {
 

@@ -7,6 +7,7 @@
 #include "service/cluster/health/status.h"
 #include "service/cluster/services.h"
 #include "service/names/view.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::dashboard {
 namespace {

@@ -7,6 +7,7 @@
 #include "edge/dashboard/sampler.h"
 #include "edge/http/door.h"
 #include "service/node/node.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::dashboard {
 

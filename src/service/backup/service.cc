@@ -11,6 +11,7 @@
 #include "service/backup/checks.h"
 #include "service/backup/maker.h"
 #include "service/backup/pruner.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::backup {
 namespace {

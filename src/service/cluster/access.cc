@@ -4,6 +4,7 @@
 
 #include "core/recovery/record.h"
 #include "service/node/identity/keyspaces.h"
+#include "service/node/shard/node_shard.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::node {
@@ -19,6 +20,14 @@ kv::Command on_record(kv::Op op, int64_t number = 0) {
     return c;
 }
 
+// There is no outcome if the node has stopped first.
+Result<kv::Reply> result_of_facet(execute::Outcome* outcome) {
+    if (!outcome) return fail(Errc::Closed, "this node is stopping");
+    if (outcome->reply.kind != kv::Reply::Kind::Error) return std::move(outcome->reply);
+    const std::string text = outcome->reply.text.str();
+    return fail(errors::is(text, errors::Unknown) ? Errc::Timeout : Errc::Unavailable, text);
+}
+
 }  // namespace
 
 // Held by shared_ptr, because the waiting task may be destroyed before the replies arrive.
@@ -29,6 +38,14 @@ struct ClusterAccess::Waiter {
     bool late = false;
     port::Signal changed;
 };
+
+const Options& ClusterAccess::options() const { return first().context().options; }
+
+port::Engine& ClusterAccess::engine() const { return first().context().engine; }
+
+const port::FileCipher* ClusterAccess::cipher() const { return options().cipher; }
+
+CataloguePtr ClusterAccess::catalogue() const { return first().known_catalogue(); }
 
 Result<GroupId> ClusterAccess::group_named(const std::string& keyspace) const {
     std::string names;
@@ -48,9 +65,13 @@ GroupId ClusterAccess::group_of(kv::Facet facet) const {
     return own ? own->group() : GroupId();
 }
 
+bool ClusterAccess::knows_leader_of(GroupId group) const {
+    return static_cast<bool>(first().router().known_leader_of(group));
+}
+
 bool ClusterAccess::lacks_leader(kv::Facet facet) const {
     const GroupId group = group_of(facet);
-    return group && !first().router().known_leader_of(group);
+    return group && !knows_leader_of(group);
 }
 
 void ClusterAccess::close() {
@@ -82,6 +103,8 @@ void ClusterAccess::on_every_shard(const std::function<void(NodeShard&)>& work) 
         shard_.submit(member->shard().id(), [work, home = member.get()] { work(*home); });
 }
 
+port::Task<std::vector<ShardStatus>> ClusterAccess::status() { return status({}); }
+
 port::Task<std::vector<ShardStatus>> ClusterAccess::status(Listed listed) {
     std::vector<ShardStatus> all;
     all.push_back(first().status(listed));
@@ -95,6 +118,12 @@ port::Task<std::vector<ShardStatus>> ClusterAccess::status(Listed listed) {
         all.push_back(co_await answer);
     }
     co_return all;
+}
+
+port::Task<uint64_t> ClusterAccess::bytes_of(GroupId group) {
+    const auto shards = co_await status({.group = group});
+    const replica::Status* held = status_of(shards, group);
+    co_return held ? held->bytes.value_or(0) : 0;
 }
 
 port::Task<std::vector<catalogue::Member>> ClusterAccess::reachable() {
@@ -190,10 +219,22 @@ port::Task<Result<kv::Reply>> ClusterAccess::ask_facet(kv::Command command, Dura
     const GroupId group = group_of(command.facet);
     if (!group) co_return kv::Reply::nil();
     auto outcome = co_await ask(group, std::move(command), within);
-    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
-    if (outcome->reply.kind != kv::Reply::Kind::Error) co_return std::move(outcome->reply);
-    const std::string text = outcome->reply.text.str();
-    co_return fail(errors::is(text, errors::Unknown) ? Errc::Timeout : Errc::Unavailable, text);
+    co_return result_of_facet(outcome ? &*outcome : nullptr);
+}
+
+port::Task<Result<kv::Reply>> ClusterAccess::ask_or_create_facet(kv::Command command,
+                                                                 Duration within) {
+    const auto waiter = std::make_shared<Waiter>(shard_);
+    const auto entry = waiters_.emplace(next_waiter_++, waiter).first;
+    first().router().execute({std::move(command), {}, within, {}},
+                             [waiter](execute::Outcome outcome) {
+                                 waiter->outcomes.push_back(std::move(outcome));
+                                 waiter->changed.notify();
+                             });
+    while (waiter->outcomes.empty() && !closing_)
+        co_await waiter->changed.wait();
+    waiters_.erase(entry);
+    co_return result_of_facet(waiter->outcomes.empty() ? nullptr : &waiter->outcomes.front());
 }
 
 std::vector<catalogue::Birth> ClusterAccess::births(const catalogue::Catalogue& catalogue) const {

@@ -1,5 +1,6 @@
 // service/cluster/access.h: how the parts of a node reach the cluster: its shards, other nodes, the
-// leaders of groups, and the record of the catalogue. Threading: shard 0, once the shards are open.
+// leaders of groups, and the record of the catalogue. It includes nothing of the node's inside, so
+// a feature needs only this header. Threading: shard 0, once the shards are open.
 #pragma once
 
 #include <functional>
@@ -8,11 +9,25 @@
 #include <optional>
 #include <vector>
 
+#include "port/cipher.h"
 #include "port/co_try.h"
+#include "port/engine.h"
+#include "port/scope.h"
+#include "port/shard.h"
+#include "port/sync.h"
 #include "service/cluster/feature.h"
-#include "service/node/shard/node_shard.h"
+#include "service/execute/execute.h"
+#include "service/node/identity/identity.h"
 
 namespace asterias::node {
+
+// The node's own services include service/node/shard for these types.
+class NodeEvents;
+class NodeShard;
+struct Listed;
+struct Options;
+struct ShardStatus;
+using NodeShards = std::vector<std::unique_ptr<NodeShard>>;
 
 class ClusterAccess {
 public:
@@ -36,18 +51,21 @@ public:
     NodeId self() const { return identity_.node; }
     NodeEvents& events() const { return own_; }
     const Features& features() const { return features_; }
-    const Options& options() const { return first().context().options; }
-    port::Engine& engine() const { return first().context().engine; }
+    const Options& options() const;
+    port::Engine& engine() const;
+    // Returns null if this node cannot encrypt files.
+    const port::FileCipher* cipher() const;
     Instant now() const { return shard_.clock().now(); }
     WallTime wall() const { return shard_.clock().wall(); }
     // Returns the catalogue that this node knows. Across a suspension, keep the pointer, and not a
     // reference into the catalogue.
-    CataloguePtr catalogue() const { return first().known_catalogue(); }
+    CataloguePtr catalogue() const;
 
     // Errors: NotFound, with a message that lists all keyspaces.
     Result<GroupId> group_named(const std::string& keyspace) const;
     // Returns the group of a facet's built-in keyspace (such as @locks), or 0 if there is none.
     GroupId group_of(kv::Facet facet) const;
+    bool knows_leader_of(GroupId group) const;
     // Returns true if the facet's keyspace exists and this node knows no leader for it.
     bool lacks_leader(kv::Facet facet) const;
 
@@ -73,7 +91,10 @@ public:
     // Submits `work` to every shard, and does not wait for it.
     void on_every_shard(const std::function<void(NodeShard&)>& work);
 
-    port::Task<std::vector<ShardStatus>> status(Listed listed = {});
+    port::Task<std::vector<ShardStatus>> status();
+    port::Task<std::vector<ShardStatus>> status(Listed listed);
+    // Returns the counted size of this node's replica of the group, or 0 if there is none.
+    port::Task<uint64_t> bytes_of(GroupId group);
     // Returns this node and the nodes that it is connected to.
     port::Task<std::vector<catalogue::Member>> reachable();
     port::Task<bool> leads_system();
@@ -106,6 +127,8 @@ public:
     // The reply is nil if the keyspace does not exist. Errors: Closed; Timeout (the outcome is
     // unknown) and Unavailable, with the text of the error reply.
     port::Task<Result<kv::Reply>> ask_facet(kv::Command command, Duration within = kAsk);
+    // Like ask_facet(), but creates the keyspace if it does not exist.
+    port::Task<Result<kv::Reply>> ask_or_create_facet(kv::Command command, Duration within);
 
     // Returns the catalogue's active, connected nodes, as candidate members of a new group.
     std::vector<catalogue::Birth> births(const catalogue::Catalogue& catalogue) const;

@@ -1,6 +1,7 @@
 #include "service/cluster/services.h"
 
 #include "service/cluster/health/mode_state.h"
+#include "service/node/shard/node_shard.h"
 #include "wire/writer.h"
 
 namespace asterias::node {

@@ -17,6 +17,7 @@
 #include "service/cluster/recovery/recoverer.h"
 #include "service/cluster/repair/repairs.h"
 #include "service/cluster/trust/trust_keeper.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "service/cluster/access.h"
-#include "service/cluster/home_shard.h"
 
 namespace asterias::node {
 namespace {
@@ -18,12 +17,9 @@ std::string in_mebibytes(uint64_t bytes) { return std::to_string(bytes >> 20) + 
 
 // Returns this node's etcd connections and watches, and the size of its replica.
 port::Task<Result<Bytes>> answer_etcd(ClusterAccess& access, Registry& registry) {
-    std::vector<GroupId> groups;
-    if (const GroupId group = access.group_of(kv::Facet::Etcd)) groups.push_back(group);
     uint64_t counted = 0;
-    co_await visit_replicas(access.first(), std::move(groups), [&counted](replica::Replica& held) {
-        counted = held.status().bytes.value_or(0);
-    });
+    if (const GroupId group = access.group_of(kv::Facet::Etcd))
+        counted = co_await access.bytes_of(group);
     wire::Writer out;
     out.varint(static_cast<uint64_t>(etcd::connections_gauge(registry).value()));
     out.varint(static_cast<uint64_t>(etcd::watches_gauge(registry).value()));

@@ -30,7 +30,7 @@ Finding finding_of_missing_key(NodeId node, const std::string& id, NodeId holder
 
 port::Task<Result<Bytes>> answer_master_keys(ClusterAccess& access, Registry&) {
     MasterKeyIds own;
-    if (const port::FileCipher* cipher = access.options().cipher)
+    if (const port::FileCipher* cipher = access.cipher())
         for (const port::MasterKey& key : cipher->master_keys())
             own.ids.push_back(key.id);
     co_return members::encode(own);
@@ -38,7 +38,7 @@ port::Task<Result<Bytes>> answer_master_keys(ClusterAccess& access, Registry&) {
 
 port::Task<std::vector<Finding>> find_missing_keys(ClusterAccess& access) {
     std::vector<Finding> found;
-    if (!access.options().cipher || access.catalogue()->level < kv::Level::Packs) co_return found;
+    if (!access.cipher() || access.catalogue()->level < kv::Level::Packs) co_return found;
     const auto answers = co_await access.call_reachable(kMasterKeysCall, {}, kKeysAnswerTime);
     std::map<NodeId, std::vector<std::string>> ids_of;
     std::map<std::string, NodeId> holder_of;

@@ -19,14 +19,10 @@ port::Task<Result<kv::Reply>> ask_mqtt(ClusterAccess& access, kv::Command comman
 
 // Sends a harmless command, because the router creates the keyspace on first use.
 port::Task<Result<>> create_mqtt_keyspace(ClusterAccess& access) {
-    const auto reply = std::make_shared<std::optional<kv::Reply>>();
-    access.first().router().execute(
-        {command_of(mqtt::Call::Survey, mqtt::Survey()), {}, kMqttChangeTime, {}},
-        [reply](const execute::Outcome& outcome) { *reply = outcome.reply; });
-    while (!*reply && !access.closing())
-        co_await access.pause(milliseconds(20));
-    if (access.group_of(kv::Facet::Mqtt)) co_return Result<>();
-    co_return fail(Errc::Unavailable, *reply ? (*reply)->text.str() : "this node is stopping");
+    kv::Command survey = command_of(mqtt::Call::Survey, mqtt::Survey());
+    const auto reply = co_await access.ask_or_create_facet(std::move(survey), kMqttChangeTime);
+    if (reply || access.group_of(kv::Facet::Mqtt)) co_return Result<>();
+    co_return fail(Errc::Unavailable, reply.error().context);
 }
 
 void add_findings_of(const admin::MqttBridges::Bridge& bridge, std::vector<Finding>& all) {

@@ -10,6 +10,7 @@
 #include "service/cluster/repair/renewal.h"
 #include "service/cluster/services.h"
 #include "service/names/keeper.h"
+#include "service/node/shard/node_shard.h"
 #include "service/node/shard/reshard.h"
 #include "service/site/driver.h"
 #include "service/stream/local_source.h"

@@ -12,6 +12,7 @@
 #include "service/cluster/calls.h"
 #include "service/node/bootstrap.h"
 #include "service/node/engines.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::backup {
 class Service;

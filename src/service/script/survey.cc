@@ -11,7 +11,7 @@ constexpr Duration kScriptUseKept = seconds(10);
 port::Task<Result<Findings>> measure_scripts(ClusterAccess& access) {
     Findings found;
     const GroupId group = CO_TRY(access.group_named("default"));
-    if (!access.first().router().known_leader_of(group)) co_return found;
+    if (!access.knows_leader_of(group)) co_return found;
     const auto outcome = co_await access.ask(group, kv::ask_for_script_use());
     if (const auto use = outcome ? kv::answer_in<kv::ScriptUse>(outcome->reply) : std::nullopt) {
         found.valid_for = kScriptUseKept;

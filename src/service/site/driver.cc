@@ -9,6 +9,7 @@
 #include "core/trust/trust.h"
 #include "core/users/section.h"
 #include "service/cluster/services.h"
+#include "service/node/shard/node_shard.h"
 #include "service/site/findings.h"
 #include "service/site/greeter.h"
 #include "service/site/record.h"

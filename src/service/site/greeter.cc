@@ -4,6 +4,7 @@
 #include "core/site/roles.h"
 #include "core/trust/trust.h"
 #include "service/cluster/calls.h"
+#include "service/node/shard/status.h"
 #include "service/site/record.h"
 #include "service/standby/claim.h"
 

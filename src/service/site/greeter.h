@@ -5,6 +5,7 @@
 #include <map>
 
 #include "service/cluster/trust/trust_keeper.h"
+#include "service/node/shard/status.h"
 #include "service/site/peer.h"
 #include "service/standby/mirror.h"
 #include "wire/admin/site.h"

@@ -4,6 +4,7 @@
 #include "core/standby/group.h"
 #include "core/stream/codec.h"
 #include "service/node/identity/keyspaces.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::standby {
 namespace {

@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "core/trust/trust.h"
+#include "service/node/shard/options.h"
 #include "service/store/limits.def"
 
 namespace asterias::node {

@@ -1,6 +1,7 @@
 #include "service/stream/calls.h"
 
 #include "service/node/shard/link_calls.h"
+#include "service/node/shard/node_shard.h"
 #include "service/replica/modes/position.h"
 
 namespace asterias::stream {

@@ -1,6 +1,7 @@
 #include "service/stream/local_source.h"
 
 #include "core/stream/readers.h"
+#include "service/node/shard/node_shard.h"
 #include "service/stream/moment_taker.h"
 #include "service/stream/replica_reader.h"
 

@@ -8,6 +8,7 @@
 #include "facet/rights/check.h"
 #include "facet/rights/permissions.h"
 #include "service/node/identity/keyspaces.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::app {
 namespace {

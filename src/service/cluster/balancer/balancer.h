@@ -6,6 +6,7 @@
 
 #include "service/cluster/balancer/surveyor.h"
 #include "service/cluster/health/findings.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 

@@ -6,6 +6,8 @@
 #include "service/cluster/access.h"
 #include "service/cluster/balancer/report.h"
 #include "service/cluster/health/clocks.h"
+#include "service/node/shard/options.h"
+#include "service/node/shard/status.h"
 
 namespace asterias::node {
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/cluster/balancer/balancer.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 

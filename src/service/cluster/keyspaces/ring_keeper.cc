@@ -2,6 +2,7 @@
 
 #include "core/catalogue/rings.h"
 #include "core/site/phase.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

@@ -3,6 +3,7 @@
 #include "core/catalogue/nodes.h"
 #include "core/site/phase.h"
 #include "service/cluster/keyspaces/resharder.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

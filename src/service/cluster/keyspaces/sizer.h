@@ -4,6 +4,7 @@
 #pragma once
 
 #include "service/cluster/keyspaces/usage.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 

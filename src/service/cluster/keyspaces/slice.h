@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/cluster/access.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 

@@ -5,6 +5,7 @@
 #include "core/catalogue/sizing.h"
 #include "service/cluster/balancer/surveyor.h"
 #include "service/cluster/health/findings.h"
+#include "service/node/shard/options.h"
 #include "wire/admin/keyspaces.h"
 #include "wire/members.h"
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "service/cluster/calls.h"
+#include "service/node/shard/node_shard.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 

@@ -4,6 +4,7 @@
 
 #include "core/catalogue/rings.h"
 #include "service/cluster/health/modes.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 namespace {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "service/cluster/balancer/surveyor.h"
+#include "service/node/shard/options.h"
 #include "wire/admin/nodes.h"
 
 namespace asterias::node {

@@ -4,6 +4,7 @@
 
 #include "port/sync.h"
 #include "service/cluster/calls.h"
+#include "service/node/shard/node_shard.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 

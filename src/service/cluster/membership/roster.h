@@ -5,6 +5,7 @@
 
 #include "service/cluster/balancer/surveyor.h"
 #include "service/node/identity/join.h"
+#include "service/node/shard/options.h"
 #include "wire/admin/nodes.h"
 #include "wire/admin/plan.h"
 #include "wire/admin/replicas.h"

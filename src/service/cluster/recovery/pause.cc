@@ -1,6 +1,7 @@
 #include "service/cluster/recovery/pause.h"
 
 #include "core/site/state.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

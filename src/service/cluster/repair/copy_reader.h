@@ -7,6 +7,7 @@
 
 #include "service/cluster/access.h"
 #include "service/cluster/repair/messages.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 

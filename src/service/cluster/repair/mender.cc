@@ -4,6 +4,7 @@
 #include <set>
 
 #include "service/cluster/calls.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "service/cluster/repair/verifier.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 

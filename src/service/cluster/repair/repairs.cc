@@ -4,6 +4,7 @@
 
 #include "service/cluster/health/findings.h"
 #include "service/cluster/repair/renewal.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 namespace {

@@ -11,6 +11,7 @@
 #include "service/cluster/repair/copy_reader.h"
 #include "service/cluster/repair/mender.h"
 #include "service/cluster/repair/sponsor.h"
+#include "service/node/shard/options.h"
 #include "wire/admin/findings.h"
 
 namespace asterias::node {

@@ -1,6 +1,7 @@
 #include "service/cluster/repair/sponsor.h"
 
 #include "service/node/identity/known_starts.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

@@ -6,6 +6,7 @@
 
 #include "service/cluster/membership/replacer.h"
 #include "service/cluster/repair/verifier.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
 

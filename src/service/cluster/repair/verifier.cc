@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "service/cluster/health/modes.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

@@ -7,6 +7,7 @@
 
 #include "service/cluster/limits.def"
 #include "service/cluster/repair/comparer.h"
+#include "service/node/shard/options.h"
 #include "wire/admin/verification.h"
 
 namespace asterias::node {

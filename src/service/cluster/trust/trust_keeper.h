@@ -11,6 +11,7 @@
 #include "port/keyring.h"
 #include "service/cluster/access.h"
 #include "service/node/identity/join.h"
+#include "service/node/shard/options.h"
 #include "wire/admin/trust.h"
 
 namespace asterias::node {
