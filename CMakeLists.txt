@@ -3,6 +3,7 @@ project(asterias VERSION 0.4.0 LANGUAGES C CXX)
 
 option(ASTERIAS_MUTANTS "compile the planted bugs in (never in a shipped build)" OFF)
 option(ASTERIAS_FUZZ "measure coverage, and add the libFuzzer targets; needs a sanitizer" OFF)
+option(ASTERIAS_OPTIMISE_ALL "optimise cold code too, and record line numbers" OFF)
 set(ASTERIAS_BATCH 16 CACHE STRING "how many source files compile as one unit")
 set(ASTERIAS_SANITIZE "" CACHE STRING "sanitizers, e.g. address,undefined")
 
@@ -12,7 +13,11 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 # Debug is optimised a little: a simulator that crawls finds nothing.
 set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g -gsplit-dwarf")
-set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
+# Without line numbers, a profile or a stack trace still names the functions.
+set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2")
+if(ASTERIAS_OPTIMISE_ALL OR ASTERIAS_SANITIZE)
+  string(APPEND CMAKE_CXX_FLAGS_RELWITHDEBINFO " -g1")
+endif()
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion
                     -Wno-missing-field-initializers -fno-omit-frame-pointer)

@@ -1,49 +1,87 @@
-# The standard library's headers are a third of the time that a file takes to compile, so they are
-# compiled once: `precompiled` for the product, `precompiled_tests` with GoogleTest.
-set(standard_headers
-    <algorithm> <array> <atomic> <bitset> <charconv> <chrono> <cmath> <coroutine> <cstring> <deque>
-    <expected> <filesystem> <functional> <iterator> <list> <map> <memory> <mutex> <optional>
-    <ranges> <set> <source_location> <span> <string> <string_view> <thread> <unordered_map>
-    <unordered_set> <utility> <variant> <vector>)
+# How far each unit is optimised, and the headers that are compiled once for all units of a layer.
 
-# A precompiled header names absolute paths, so it is never taken from the compiler cache, and the
-# cache knows it by a checksum of the headers that it was made from (CCACHE_PCH_EXTSUM).
-# CMake would also name the header itself, by a path that the cache does not make relative.
-set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
-
-# An upgraded package gives its headers old dates, so Ninja keeps a precompiled header that the
-# compiler refuses. It is therefore made anew whenever packages have changed.
-set(installed_packages /var/lib/dpkg/status)
-if(EXISTS ${installed_packages})
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${installed_packages})
+# `hot` code serves requests. `warm` code handles many bytes or events in the background. `cold` code
+# runs once for a command of an operator, and compiles in a third of the time without optimisation.
+set(OPTIONS_hot)
+set(OPTIONS_warm -O1)
+set(OPTIONS_cold -O0)
+set(OPTIONS_test -O0)
+if(ASTERIAS_OPTIMISE_ALL OR ASTERIAS_SANITIZE)
+  set(OPTIONS_warm)
+  set(OPTIONS_cold)
 endif()
 
-function(precompiled target)
-  add_library(${target} OBJECT cmake/empty_module.cc)
-  target_precompile_headers(${target} PRIVATE ${ARGN})
-  set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "")
-  list(TRANSFORM ARGN REPLACE "(.+)" "#include \\1\n")
+set(HEADERS_standard
+    algorithm array atomic bitset charconv chrono cmath coroutine cstring deque expected filesystem
+    functional iterator list map memory mutex optional ranges set source_location span string
+    string_view thread unordered_map unordered_set utility variant vector)
+# A layer's list has the headers that most of its units read anyway. A change of one of these
+# headers compiles the whole layer again. Other layers get only the standard headers.
+set(HEADERS_facet core/collection/facet_store.h proto/resp/command_table.h)
+set(HEADERS_service port/co_try.h port/sync.h service/cluster/access.h)
+set(HEADERS_edge port/co_try.h port/sync.h edge/shared/door.h edge/shared/gateway.h)
+set(HEADERS_app client/access.h client/console/text.h core/store/reply/reply.h proto/cli/command.h
+                wire/admin/fields.h)
+set(HEADERS_tool ${HEADERS_app})
+
+# An upgraded package gives its headers old dates, so Ninja would keep a precompiled header that the
+# compiler refuses. The versions of these packages therefore are an input of each such header.
+set(versions)
+if(EXISTS /var/lib/dpkg/status)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS /var/lib/dpkg/status)
+  execute_process(COMMAND dpkg-query -W clang-19 libstdc++-*-dev libc6-dev linux-libc-dev libfmt-dev
+                          libgtest-dev OUTPUT_VARIABLE versions ERROR_QUIET)
+endif()
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled/versions.txt CONTENT "${versions}")
+
+# Writes the header `name`.h, which includes the other arguments.
+function(write_prelude name)
+  list(TRANSFORM ARGN REPLACE "(.+)" "#include <\\1>\n")
   list(JOIN ARGN "" text)
-  set(stem ${CMAKE_BINARY_DIR}/CMakeFiles/${target}.dir/cmake_pch.hxx.pch)
-  if(EXISTS ${installed_packages} AND ${installed_packages} IS_NEWER_THAN ${stem})
-    file(REMOVE ${stem})
-  endif()
-  file(WRITE ${stem}.cc "${text}")
-  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -E ${stem}.cc OUTPUT_VARIABLE expanded
-                  COMMAND_ERROR_IS_FATAL ANY)
-  string(REPLACE ${stem} "" expanded "${expanded}")
-  string(SHA256 sum "${expanded}")
-  file(CONFIGURE OUTPUT ${stem}.sum CONTENT ${sum})
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled/${name}.h CONTENT "${text}")
 endfunction()
+write_prelude(standard ${HEADERS_standard})  # for the checks in tools/cpp_sources.py
 
-precompiled(precompiled ${standard_headers})
-set(COLD_OPTIONS -O1)
-if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo AND NOT ASTERIAS_SANITIZE)
-  list(APPEND COLD_OPTIONS -g0)  # a profile or a stack trace still names the functions
-endif()
-
-# The code of tests is long and runs once: optimising it takes longer than it saves.
-set(TEST_OPTIONS -O0)
-precompiled(precompiled_tests ${standard_headers} <gtest/gtest.h>)
-target_compile_options(precompiled_tests PRIVATE ${TEST_OPTIONS})
-target_link_libraries(precompiled_tests PRIVATE GTest::gtest)
+# Compiles the units of `layer` with the options of `level`, and with a precompiled header.
+function(compile_as level layer)
+  if(NOT HEADERS_${layer} OR ASTERIAS_BATCH LESS 2)
+    set(layer standard)
+  endif()
+  # The headers of the standard library differ only between -O0 and all other levels.
+  set(kind ${level})
+  if(NOT -O0 IN_LIST OPTIONS_${level})
+    set(kind hot)
+  endif()
+  set(header precompiled/${layer}_${kind})
+  if(NOT TARGET precompiled_${layer}_${kind})
+    set(headers ${HEADERS_standard} ${HEADERS_${layer}})
+    if(level STREQUAL test)
+      list(APPEND headers gtest/gtest.h)
+    endif()
+    list(REMOVE_DUPLICATES headers)
+    write_prelude(${layer}_${kind} ${headers})
+    string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
+    separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${type}}")
+    get_directory_property(options COMPILE_OPTIONS)
+    get_directory_property(definitions COMPILE_DEFINITIONS)
+    list(FILTER options EXCLUDE REGEX "^SHELL:")
+    list(TRANSFORM definitions PREPEND -D)
+    if(CMAKE_CXX_COMPILER_TARGET)
+      list(APPEND flags --target=${CMAKE_CXX_COMPILER_TARGET})
+    endif()
+    if(CMAKE_SYSROOT)
+      list(APPEND flags --sysroot=${CMAKE_SYSROOT})
+    endif()
+    add_custom_command(OUTPUT ${header}.pch BYPRODUCTS ${header}.pch.sum DEPFILE ${header}.d
+                       COMMAND ${CMAKE_SOURCE_DIR}/cmake/precompile.sh ${CMAKE_BINARY_DIR}/${header}
+                               ${CMAKE_CXX_COMPILER} -std=c++2b ${flags} ${options} ${definitions}
+                               ${OPTIONS_${kind}} -I${GENERATED} -I${CMAKE_SOURCE_DIR}/src
+                       DEPENDS ${CMAKE_BINARY_DIR}/precompiled/versions.txt cmake/precompile.sh
+                               ${CMAKE_BINARY_DIR}/${header}.h
+                       COMMENT "Precompiling ${header}.h" VERBATIM)
+    add_custom_target(precompiled_${layer}_${kind} DEPENDS ${header}.pch)
+  endif()
+  set(options ${OPTIONS_${level}} -Xclang -include-pch -Xclang ${CMAKE_BINARY_DIR}/${header}.pch)
+  set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS "${options}"
+                                                 OBJECT_DEPENDS ${CMAKE_BINARY_DIR}/${header}.pch)
+endfunction()

@@ -1,20 +1,48 @@
 # The programs. Each has a main.cc in a module, and links that module.
+
+# Adds the program `name`, which consists of the modules that follow.
+# An inline function is compiled in every unit that uses it, and the linker keeps the first copy.
+# So the optimised objects come first, or they would call the copies from cold units.
+function(program name)
+  targets_of(libraries ${ARGN})
+  set(all)
+  set(new ${libraries})
+  while(new)
+    list(POP_FRONT new library)
+    if(NOT library IN_LIST all)
+      list(APPEND all ${library})
+      get_property(more TARGET ${library} PROPERTY MODULE_DEPS)
+      list(APPEND new ${more})
+    endif()
+  endwhile()
+  list(SORT all)
+  add_executable(${name} cmake/empty_module.cc)
+  foreach(level hot warm)
+    list(TRANSFORM all REPLACE "(.+)" "$<FILTER:$<TARGET_OBJECTS:\\1>,INCLUDE,[.]${level}[.]>"
+         OUTPUT_VARIABLE objects)
+    target_link_libraries(${name} PRIVATE ${objects})
+  endforeach()
+  target_link_libraries(${name} PRIVATE ${libraries})
+endfunction()
+
 targets_of(early_libraries ${EARLY_MODULES})
-add_library(program_main OBJECT src/app/main.cc)
+add_library(program_main STATIC src/app/main.cc)
 target_link_libraries(program_main PUBLIC ${early_libraries})
-target_precompile_headers(program_main REUSE_FROM precompiled)
-target_compile_options(program_main PRIVATE ${COLD_OPTIONS})
+compile_as(cold app src/app/main.cc)
 target_link_options(program_main INTERFACE LINKER:-z,relro,-z,now)  # read-only table of symbols
-add_executable(asterias)
-target_link_libraries(asterias PRIVATE program_main asterias_app)
+program(asterias app)
+target_link_libraries(asterias PRIVATE program_main)
 
 # `./dev up` starts its cluster with this program, which lacks the modules with a cli_late.def.
-add_executable(asterias-early EXCLUDE_FROM_ALL)
-target_link_libraries(asterias-early PRIVATE program_main asterias_app_early)
-set_target_properties(asterias-early PROPERTIES OUTPUT_NAME asterias RUNTIME_OUTPUT_DIRECTORY early)
+program(asterias-early app/early ${EARLY_MODULES})
+target_link_libraries(asterias-early PRIVATE program_main)
+set_target_properties(asterias-early PROPERTIES EXCLUDE_FROM_ALL ON OUTPUT_NAME asterias
+                                                RUNTIME_OUTPUT_DIRECTORY early)
 
-add_executable(asterias-sim sim/main.cc)
-target_link_libraries(asterias-sim PRIVATE asterias_sim)
+add_library(sim_main STATIC sim/main.cc)
+target_link_libraries(sim_main PUBLIC asterias_sim)
+program(asterias-sim sim)
+target_link_libraries(asterias-sim PRIVATE sim_main)
 
 # A quicker allocator for the programs that run for long (docs/internals/adr/0020-jemalloc.md).
 # Nothing names it: linked first, it takes the place of malloc. Sanitizers bring their own.

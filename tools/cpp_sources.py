@@ -46,7 +46,7 @@ class Sources:
 
     def precompiled(self) -> str:
         """The include lines of the precompiled header, which the build gives to every file."""
-        text = (self.build / "CMakeFiles/precompiled.dir/cmake_pch.hxx").read_text()
+        text = (self.build / "precompiled/standard.h").read_text()
         return "".join(f"#include {name}\n" for name in INCLUDE.findall(text))
 
     @functools.cache

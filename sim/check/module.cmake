@@ -1,1 +1,1 @@
-module(DEPS base)
+module(WARM DEPS base)

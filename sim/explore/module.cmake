@@ -1,1 +1,1 @@
-module(DEPS base core/raft)
+module(WARM DEPS base core/raft)

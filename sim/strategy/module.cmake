@@ -1,1 +1,2 @@
-module(DEPS base wire port facet/all service/execute service/rpc edge/shared edge/resp sim/world)
+module(COLD
+       DEPS base wire port facet/all service/execute service/rpc edge/shared edge/resp sim/world)

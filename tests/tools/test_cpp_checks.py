@@ -17,7 +17,7 @@ def tree(tmp_path):
 class Tree:
     def __init__(self, root):
         self.root = root
-        self.write("build/CMakeFiles/precompiled.dir/cmake_pch.hxx", "")
+        self.write("build/precompiled/standard.h", "")
         self.write(".clang-tidy", (ROOT / ".clang-tidy").read_text())
         self.write(".gitignore", "/build/")
         subprocess.run(["git", "init", "-q", root], check=True)

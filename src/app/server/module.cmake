@@ -1,8 +1,9 @@
-module(DEPS base wire/limits wire/errors wire/json wire/admin port core/catalogue core/trust
+module(COLD
+       WARM ingress keys/keyring packed_values
+       DEPS base wire/limits wire/errors wire/json wire/admin port core/catalogue core/trust
             core/users proto/http runtime/epoll engine/rocks service/node/identity
-            service/node/shard service/cluster service/node edge/shared edge/all edge/job
-            edge/sql tool/sql service/stream
-            runtime/sandbox edge/proxy edge/kafka edge/http edge/web edge/dashboard client/console
-            tool/store client app/config app/admin app/admin/all wire facet/rights facet/route
-            edge/s3 core/site service/site edge/site
-            proto/cli core/store facet/topic facet/chunk edge/amqp facet/management service/execute)
+            service/node/shard service/cluster service/node edge/shared edge/all edge/job edge/sql
+            tool/sql service/stream runtime/sandbox edge/proxy edge/kafka edge/http edge/web
+            edge/dashboard client/console tool/store client app/config app/admin app/admin/all wire
+            facet/rights facet/route edge/s3 core/site service/site edge/site proto/cli core/store
+            facet/topic facet/chunk edge/amqp facet/management service/execute)

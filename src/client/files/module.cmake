@@ -1,2 +1,3 @@
-module(COLD DEPS base wire/errors proto/resp runtime/epoll client/console client
+module(WARM
+       DEPS base wire/errors proto/resp runtime/epoll client/console client
        HEAVY OpenSSL::Crypto)

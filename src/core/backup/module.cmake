@@ -1,1 +1,1 @@
-module(COLD DEPS base wire core/store core/catalogue core/stream)
+module(WARM DEPS base wire core/store core/catalogue core/stream)

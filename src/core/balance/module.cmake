@@ -1,1 +1,1 @@
-module(DEPS base)
+module(COLD DEPS base)

@@ -1,1 +1,3 @@
-module(DEPS base wire core/dial core/store TEST_DEPS facet/all)
+module(COLD boundary changes nodes pause restore sizing words
+       DEPS base wire core/dial core/store
+       TEST_DEPS facet/all)

@@ -1,1 +1,1 @@
-module(DEPS base wire core/peer)
+module(WARM DEPS base wire core/peer)

@@ -1,3 +1,4 @@
-module(DEPS base wire core/dial core/store core/catalogue core/recovery core/stream
+module(WARM
+       DEPS base wire core/dial core/store core/catalogue core/recovery core/stream
             core/transaction
        TEST_DEPS core/session)

@@ -1,1 +1,1 @@
-module(COLD DEPS base wire core/store core/session core/catalogue core/recovery)
+module(WARM DEPS base wire core/store core/session core/catalogue core/recovery)

@@ -1,1 +1,2 @@
-module(DEPS base wire core/catalogue)
+module(COLD change codec etcd kafka mosquitto mqtt owners/grants pages rabbitmq restore roles
+       DEPS base wire core/catalogue)

@@ -1,4 +1,5 @@
-module(DEPS base wire/errors wire/json wire/admin port core/dial core/store proto/resp proto/http
+module(COLD commands first_shard openapi pages
+       DEPS base wire/errors wire/json wire/admin port core/dial core/store proto/resp proto/http
             proto/trace service/execute edge/shared facet/all facet/parse core/feed service/feed
             core/users facet/rights
        TEST_DEPS runtime/sim)

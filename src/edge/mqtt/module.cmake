@@ -1,4 +1,5 @@
-module(DEPS base wire wire/admin wire/errors wire/json port core/store core/feed core/users
+module(COLD bridge statistics
+       DEPS base wire wire/admin wire/errors wire/json port core/store core/feed core/users
             facet/mqtt facet/lua proto/http proto/websocket proto/resp proto/mqtt proto/trace
             service/execute service/feed service/pubsub edge/shared
        TEST_DEPS runtime/sim)

@@ -1,2 +1,3 @@
-module(DEPS wire/errors facet/names facet/rights facet/route proto/trace service/names port
+module(COLD
+       DEPS wire/errors facet/names facet/rights facet/route proto/trace service/names port
             edge/flow edge/http edge/shared)

@@ -1,1 +1,1 @@
-module(DEPS base wire/json port core/site proto/http service/site edge/shared edge/http)
+module(COLD DEPS base wire/json port core/site proto/http service/site edge/shared edge/http)

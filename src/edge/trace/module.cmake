@@ -1,1 +1,1 @@
-module(DEPS base wire/admin port proto/http proto/trace edge/shared)
+module(WARM DEPS base wire/admin port proto/http proto/trace edge/shared)

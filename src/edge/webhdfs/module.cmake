@@ -1,2 +1,3 @@
-module(DEPS base port wire/json core/users proto/http proto/policy proto/resp facet/file edge/shared
-            edge/file edge/web)
+module(COLD
+       DEPS base port wire/json core/users proto/http proto/policy proto/resp facet/file
+            edge/shared edge/file edge/web)

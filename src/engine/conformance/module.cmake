@@ -1,1 +1,1 @@
-module(DEPS base port)
+module(COLD DEPS base port)

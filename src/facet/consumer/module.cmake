@@ -1,1 +1,1 @@
-module(DEPS base wire core/store core/collection core/recovery TEST_DEPS facet/all)
+module(WARM DEPS base wire core/store core/collection core/recovery TEST_DEPS facet/all)

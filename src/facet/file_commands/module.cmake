@@ -1,1 +1,1 @@
-module(COLD DEPS base core/store proto/resp facet/parse facet/file facet/queue)
+module(WARM DEPS base core/store proto/resp facet/parse facet/file facet/queue)

@@ -1,1 +1,1 @@
-module(DEPS base wire)
+module(COLD DEPS base wire)

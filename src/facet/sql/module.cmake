@@ -1,1 +1,1 @@
-module(DEPS base wire/admin facet/names)
+module(COLD DEPS base wire/admin facet/names)

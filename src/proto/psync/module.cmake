@@ -1,1 +1,1 @@
-module(COLD DEPS base)
+module(WARM DEPS base)

@@ -1,1 +1,1 @@
-module(COLD DEPS base HEAVY re2)
+module(WARM DEPS base HEAVY re2)

@@ -1,1 +1,1 @@
-module(DEPS base port)
+module(WARM DEPS base port)

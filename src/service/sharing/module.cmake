@@ -1,2 +1,3 @@
-module(COLD DEPS base wire wire/json port core/peer core/dht core/swarm service/agent
+module(WARM
+       DEPS base wire wire/json port core/peer core/dht core/swarm service/agent
        TEST_DEPS runtime/sim)

@@ -1,4 +1,4 @@
-module(COLD DEPS base wire port core/raft core/store core/dial core/catalogue core/stream
-                 service/rpc service/router service/replica service/node/identity
-                 service/node/shard service/cluster
+module(WARM
+       DEPS base wire port core/raft core/store core/dial core/catalogue core/stream service/rpc
+            service/router service/replica service/node/identity service/node/shard service/cluster
        TEST_DEPS engine/mem)

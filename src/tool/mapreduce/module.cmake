@@ -1,1 +1,3 @@
-module(DEPS base wire/errors wire/json proto/resp client/console client client/files HEAVY z zstd)
+module(WARM
+       DEPS base wire/errors wire/json proto/resp client/console client client/files
+       HEAVY z zstd)

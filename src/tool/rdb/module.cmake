@@ -1,2 +1,3 @@
-module(COLD DEPS base wire wire/errors wire/json wire/rdb core/store core/collection facet/hash
-       facet/json facet/stream client client/console tool/transfer)
+module(WARM
+       DEPS base wire wire/errors wire/json wire/rdb core/store core/collection facet/hash
+            facet/json facet/stream client client/console tool/transfer)
