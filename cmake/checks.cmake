@@ -16,13 +16,12 @@ house_test(rooms_self_test tools/check_rooms_test.py)
 house_test(tidy tools/tidy.py ${rooms_args})
 house_test(tidy_self_test tools/tidy_test.py)
 house_test(python_lint tools/lint_python.py)
-house_test(cpp_lint tools/lint_cpp.py --build ${CMAKE_BINARY_DIR})
-set_tests_properties(cpp_lint PROPERTIES PROCESSORS 2)
 add_test(NAME js_lint COMMAND npm run --silent lint
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/tests/browser)
-set_tests_properties(js_lint PROPERTIES LABELS house)
 add_test(NAME format COMMAND ${CMAKE_SOURCE_DIR}/dev fmt --check)
-set_tests_properties(format PROPERTIES LABELS house)
+# These need no build, so `./dev test` runs them first.
+set_tests_properties(rooms rooms_self_test tidy tidy_self_test python_lint js_lint format
+                     PROPERTIES LABELS "house;quick")
 
 house_test(headers tools/check_headers.py ${CMAKE_BINARY_DIR})
 # Every module links whole with only what it declares. The target is outside `all`, so that a

@@ -50,8 +50,8 @@ step_check() {
 
 step_build() {
     ./dev package
-    ./dev build release platform_tests
-    ctest --test-dir build/release -L platform --no-tests=error --output-on-failure
+    ./dev build optimised platform_tests
+    ctest --test-dir build/optimised -L platform --no-tests=error --output-on-failure
     install -D -m 644 "build/package/asterias_${VERSION}_$(dpkg --print-architecture).deb" \
         "$(package_for "$(own_system)")"
 }

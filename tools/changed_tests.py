@@ -17,7 +17,7 @@ import subprocess
 import tomllib
 from collections.abc import Iterable
 
-CPP_CHECKS = ["rooms", "format", "cpp_lint", "headers", "links", "warnings"]
+CPP_CHECKS = ["rooms", "format", "headers", "links", "warnings"]
 CHECKS = {
     **dict.fromkeys([".cc", ".h", ".def", ".cmake"], CPP_CHECKS),
     ".py": ["python_lint"],

@@ -1,4 +1,4 @@
-"""clang-tidy with the checks of .clang-tidy: `./dev lint` and the test `cpp_lint`.
+"""clang-tidy with the checks of .clang-tidy: `./dev lint`.
 
 clang-tidy spends seconds on the standard library in every unit, and little on our own code. So many
 files are checked as one unit, and files that passed before are not checked again. If a file does
@@ -15,6 +15,7 @@ import sys
 import tempfile
 
 from cpp_sources import Sources, Verdicts, output_of
+from run_build import compiler_jobs
 
 TIDY = "clang-tidy-19"
 UNIT_FILES_MAX = 80
@@ -104,8 +105,7 @@ def main() -> int:
     linter = Linter(sources, exempt - set(files))
     unchecked = files if arguments.files else linter.verdicts.unchecked(files)
     print(f"lint: {len(files)} files, {len(unchecked)} to check", flush=True)
-    jobs = int(os.environ.get("JOBS") or len(os.sched_getaffinity(0)))
-    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+    with concurrent.futures.ThreadPoolExecutor(compiler_jobs()) as pool:
         findings = {text for found in pool.map(linter.check, units_of(unchecked)) for text in found}
     print(*sorted(findings), f"lint: {len(findings) or 'no'} findings", sep="\n")
     return 1 if findings else 0

@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """Builds and runs the tests of a configured build, and closes with `N passed, N failed`.
 
-`./dev test` calls this. The Python tests mostly wait for nodes, so they start as soon as the
-programs are linked. Beside them, at a lower priority, the unit tests are built and ctest runs.
+`./dev test` calls this. The checks that need no build run first. The Python tests mostly wait for
+nodes, so they start as soon as the programs are linked. Beside them, at a lower priority, the unit
+tests are built and ctest runs.
 """
 import argparse
 import json
@@ -16,6 +17,7 @@ import sys
 import time
 
 import changed_tests
+from run_build import run_ninja
 from tally import Tally, count_ctest, count_pytest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -57,8 +59,7 @@ class Run:
             return True
         print(f"test: building {what}", flush=True)
         begin = time.monotonic()
-        command = ["nice", f"-n{nice}", "ninja", "-C", str(self.build), f"-j{JOBS}", *targets]
-        built = subprocess.run(command, check=False).returncode == 0
+        built = run_ninja(self.build, targets, nice, sys.stdout) == 0
         self.tally.seconds[f"building {what}"] = time.monotonic() - begin
         if not built:
             self.tally.failed(f"building {what}")
@@ -110,6 +111,9 @@ class Run:
             self.tally.failed(f"pytest (exit code {process.returncode})")
 
     def test(self, entries: dict[str, list[str]], items: list[str], whole: bool) -> None:
+        quick = [name for name, labels in entries.items() if "quick" in labels]
+        self.ctest(quick, 0)
+        entries = {name: labels for name, labels in entries.items() if name not in quick}
         if not self.compile("the programs", PROGRAMS if items else [], NICE_BACKGROUND):
             return
         pytest = self.start_pytest(items) if items else None

@@ -27,17 +27,17 @@ FILES = {
 }
 UNITS = ["base", "fake", "facet/hash", "facet/all", "node", "sim", "app"]
 PYTHON = ["tests/types.py::test_x", "tests/cli/test_a.py::test_x", "tests/other.py::test_x"]
-TESTS = [*UNITS, "sim_swarm", *PYTHON, "cpp_lint", "python_lint"]
+TESTS = [*UNITS, "sim_swarm", *PYTHON, "format", "python_lint"]
 
 
 @pytest.mark.parametrize(
     "file, wanted",
     [
-        ("src/facet/hash/hash.cc", ["facet/hash", "facet/all", PYTHON[0], "cpp_lint"]),
-        ("src/facet/all/table.h", [*UNITS[3:], "sim_swarm", *PYTHON, "cpp_lint"]),
-        ("src/base/bytes_test.cc", ["base", "cpp_lint"]),
-        ("src/fake/disk.cc", ["fake", "node", "cpp_lint"]),
-        ("sim/run.cc", ["sim", "sim_swarm", "cpp_lint"]),
+        ("src/facet/hash/hash.cc", ["facet/hash", "facet/all", PYTHON[0], "format"]),
+        ("src/facet/all/table.h", [*UNITS[3:], "sim_swarm", *PYTHON, "format"]),
+        ("src/base/bytes_test.cc", ["base", "format"]),
+        ("src/fake/disk.cc", ["fake", "node", "format"]),
+        ("sim/run.cc", ["sim", "sim_swarm", "format"]),
         ("tests/_load.py", [*PYTHON[:2], "python_lint"]),
         ("tests/_cluster.py", [*PYTHON, "python_lint"]),
         ("CMakeLists.txt", TESTS),
