@@ -11,7 +11,7 @@
 #include "base/time.h"
 #include "client/tls/client_tls.h"
 #include "port/net.h"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 #include "proto/resp/reply_parser.h"
 #include "runtime/epoll/system.h"
 

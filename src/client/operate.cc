@@ -9,6 +9,7 @@
 #include "client/console/version.h"
 #include "client/endpoints.h"
 #include "client/login.h"
+#include "proto/http/url.h"
 #include "wire/admin/status.h"
 #include "wire/errors/kinds.h"
 #include "wire/json/json.h"
@@ -54,16 +55,13 @@ bool has_dev_door(const port::Address& door) {
 }
 
 // People paste addresses as URLs: http://127.0.0.1:8080/, redis://user:word@host:6379/0.
-std::string_view host_and_port(std::string_view text) {
+std::string host_and_port(std::string_view text) {
     while (text.starts_with(' '))
         text.remove_prefix(1);
     while (text.ends_with(' '))
         text.remove_suffix(1);
-    const size_t scheme = text.find("://");
-    if (scheme == text.npos) return text;
-    text.remove_prefix(scheme + 3);
-    text = text.substr(0, text.find_first_of("/?#"));
-    return text.substr(text.rfind('@') + 1);  // 0 if there is none
+    const auto url = http::Url::split(text);
+    return url ? url->authority : std::string(text);
 }
 
 }  // namespace

@@ -18,4 +18,9 @@ Result<Address> Address::parse(std::string_view text) {
     return address;
 }
 
+Result<Address> Address::parse(std::string_view text, uint16_t usual_port) {
+    if (text.contains(':') && !text.ends_with(']')) return parse(text);
+    return parse(std::string(text) + ":" + std::to_string(usual_port));
+}
+
 }  // namespace asterias::port

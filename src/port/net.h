@@ -30,6 +30,8 @@ struct Address {
     }
     // "host:port"; the host may be in [brackets].
     static Result<Address> parse(std::string_view text);
+    // The same, but the text may omit the port.
+    static Result<Address> parse(std::string_view text, uint16_t usual_port);
 };
 
 struct PeerIdentity {

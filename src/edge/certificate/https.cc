@@ -4,6 +4,7 @@
 #include "port/co_try.h"
 #include "port/net.h"
 #include "proto/acme/objects.h"
+#include "proto/http/url.h"
 
 namespace asterias::edge_certificate {
 namespace {
@@ -33,7 +34,8 @@ private:
 };
 
 // The references outlive the task.
-port::Task<Result<std::unique_ptr<port::Connection>>> dial(Errand& errand, const acme::Url& url,
+port::Task<Result<std::unique_ptr<port::Connection>>> dial(Errand& errand,
+                                                           const http::Endpoint& url,
                                                            const std::string& authorities) {
     port::Net& net = errand.shard.net();
     const port::Address server{url.host, url.port};
@@ -50,7 +52,7 @@ port::Task<Result<std::unique_ptr<port::Connection>>> dial(Errand& errand, const
     co_return std::unexpected(first.value_or(Error{Errc::Unavailable, "no address was tried"}));
 }
 
-std::string text_of(const HttpsRequest& request, const acme::Url& url) {
+std::string text_of(const HttpsRequest& request, const http::Endpoint& url) {
     const std::string head = std::string(request.method) + " " + url.target +
                              " HTTP/1.1\r\nHost: " + url.authority +
                              "\r\nUser-Agent: asterias\r\nConnection: close\r\n";
@@ -62,7 +64,7 @@ std::string text_of(const HttpsRequest& request, const acme::Url& url) {
 }  // namespace
 
 port::Task<Result<acme::Response>> send_https(Errand& errand, HttpsRequest request) {
-    const acme::Url url = CO_TRY(acme::read_url(request.url));
+    const http::Endpoint url = CO_TRY(acme::read_url(request.url));
     Receiver receiver(errand, request.method == "HEAD");
     const auto connection = co_await dial(errand, url, request.authorities);
     if (!connection)

@@ -10,6 +10,7 @@
 #include "facet/names/where.h"
 #include "proto/http/message.h"
 #include "proto/http/request.h"
+#include "proto/http/url.h"
 #include "wire/json/document.h"
 #include "wire/json/writer.h"
 
@@ -119,20 +120,16 @@ Checked<> read_headers(const json::Value& form, Probe& probe) {
 }
 
 // Moves the login of a URL into a header, unless the check has that header already.
-std::string without_login(std::string url, Probe& probe) {
-    const size_t mark = url.find("://");
-    if (mark == url.npos) return url;
-    const size_t first = mark + 3;
-    const size_t end = url.substr(first, url.find_first_of("/?#", first) - first).rfind('@');
-    if (end == url.npos) return url;
-    const std::string given = url.substr(first, end);
-    const auto login = http::percent_decoded(given.contains(':') ? given : given + ':');
-    if (!login) return url;
+std::string without_login(const std::string& text, Probe& probe) {
+    const auto url = http::Url::split(text);
+    if (!url || !url->login) return text;
+    const auto login = http::percent_decoded(url->user() + ':' + url->password());
+    if (!login) return text;
     if (std::ranges::none_of(probe.headers, [](const health::Pair& header) {
             return http::is_named(header.name, "authorization");
         }))
         probe.headers.push_back({"Authorization", "Basic " + json::to_base64(*login)});
-    return url.erase(first, end + 1);
+    return url->scheme + "://" + url->authority + url->target;
 }
 
 // Consul's agent runs on the machine of the service, so its localhost is that machine.

@@ -3,7 +3,7 @@
 #include "edge/http/api.h"
 #include "edge/http/members.h"
 #include "facet/flow/requests.h"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_flow {

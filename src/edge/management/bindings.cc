@@ -1,6 +1,6 @@
 #include "edge/management/handlers.h"
 #include "proto/amqp/table.h"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 
 namespace asterias::edge_management {
 namespace {

@@ -45,7 +45,7 @@ private:
     void finish();
 
     port::Shard& shard_;
-    const trace::Endpoint endpoint_;
+    const http::Endpoint endpoint_;
     port::ServerTrust trust_;
     std::string head_;  // without the length and the empty line
     const Done done_;

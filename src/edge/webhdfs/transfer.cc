@@ -3,7 +3,7 @@
 #include "edge/file/download.h"
 #include "edge/file/upload.h"
 #include "edge/webhdfs/limits.def"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_webhdfs {

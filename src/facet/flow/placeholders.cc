@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "proto/http/percent.h"
 #include "proto/http/request.h"
+#include "proto/http/url.h"
 #include "wire/json/document.h"
 
 namespace asterias::flow {

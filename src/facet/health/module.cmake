@@ -1,1 +1,1 @@
-module(DEPS base wire)
+module(DEPS base wire proto/http)

@@ -3,6 +3,7 @@
 #include <ranges>
 
 #include "base/ascii.h"
+#include "proto/http/url.h"
 
 namespace asterias::health {
 namespace {
@@ -61,28 +62,22 @@ bool is_host_name(std::string_view text) {
 }
 
 bool set_authority(Probe& probe, std::string_view text, uint16_t usual_port) {
-    const bool is_bracketed = take_prefix(text, "[");
-    const size_t end = text.find(is_bracketed ? ']' : ':');
-    if (!is_visible(text) || (is_bracketed && end == text.npos)) return false;
-    probe.host = text.substr(0, end);
-    text.remove_prefix(probe.host.size() + (is_bracketed ? 1 : 0));
-    probe.port = text.empty()             ? usual_port
-                 : take_prefix(text, ":") ? to_number<uint16_t>(text).value_or(0)
-                                          : 0;
-    return probe.port != 0 && probe.host.size() <= kHostBytesMost && !probe.host.contains('@');
+    const auto server = http::parse_authority(text, usual_port);
+    if (!server || !is_visible(text)) return false;
+    probe.host = server->host;
+    probe.port = server->port;
+    return probe.host.size() <= kHostBytesMost && !probe.host.contains('@');
 }
 
-bool set_url(Probe& probe, std::string_view url) {
-    url = url.substr(0, url.find('#'));
-    const size_t mark = url.find("://");
-    const std::string scheme = lower_case(url.substr(0, mark));
-    if (mark == url.npos || (scheme != "http" && scheme != "https")) return false;
-    url.remove_prefix(mark + 3);
-    const size_t end = std::min(url.find_first_of("/?"), url.size());
+bool set_url(Probe& probe, std::string_view text) {
+    const auto url = http::Url::split(text.substr(0, text.find('#')));
+    if (!url || url->login) return false;
+    const std::string scheme = lower_case(url->scheme);
+    if (scheme != "http" && scheme != "https") return false;
     probe.uses_tls = scheme == "https";
-    probe.path = (url.substr(end).starts_with('/') ? "" : "/") + escaped_target(url.substr(end));
+    probe.path = (url->target.starts_with('/') ? "" : "/") + escaped_target(url->target);
     return is_visible(probe.path) &&
-           set_authority(probe, url.substr(0, end), probe.uses_tls ? 443 : 80);
+           set_authority(probe, url->authority, probe.uses_tls ? 443 : 80);
 }
 
 // Headers may hold secrets, so they stay with their host. The method is always a safe one.

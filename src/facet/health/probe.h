@@ -48,7 +48,7 @@ bool is_host_name(std::string_view text);
 // These two return false if the text is malformed. The first takes HOST:PORT, where the host may be
 // empty and `usual_port` stands for a missing port. The second takes an http or https URL.
 bool set_authority(Probe& probe, std::string_view text, uint16_t usual_port = 0);
-bool set_url(Probe& probe, std::string_view url);
+bool set_url(Probe& probe, std::string_view text);
 // Turns the probe into the request that a redirect asks for. Returns false if there is none.
 bool redirect(Probe& probe, std::string_view location);
 

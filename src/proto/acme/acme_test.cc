@@ -15,7 +15,7 @@ Result<Response> read_bytewise(std::string_view text, bool is_for_head = false) 
 }
 
 TEST(Acme, AUrlIsHttpsAndCannotAddToARequest) {
-    const Url url = read_url("https://[::1]:14000/dir?x").value();
+    const http::Endpoint url = read_url("https://[::1]:14000/dir?x").value();
     EXPECT_EQ(url.host, "::1");
     EXPECT_EQ(url.port, 14000);
     EXPECT_EQ(url.target, "/dir?x");

@@ -2,14 +2,12 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "proto/http/message.h"
 #include "wire/json/json.h"
 
 namespace asterias::acme {
 namespace {
 
 constexpr size_t kShownBytesMost = 500;
-constexpr uint16_t kHttpsPort = 443;
 
 bool is_letter_or_digit(char c) {
     return (c >= '0' && c <= '9') || (lower_letter(c) >= 'a' && lower_letter(c) <= 'z');
@@ -40,27 +38,11 @@ Problem problem_in(const json::Value& object) {
 
 }  // namespace
 
-Result<Url> read_url(std::string_view text) {
-    const auto refusal = fail(Errc::InvalidArgument, "'" + printable(text) + "' is no https URL");
+Result<http::Endpoint> read_url(std::string_view text) {
     if (text.size() > kUrlBytesMax)
         return fail(Errc::InvalidArgument, "a URL is longer than 2 KiB (acme-url-bytes-max)");
-    if (!take_prefix(text, "https://")) return refusal;
-    const std::string_view authority = text.substr(0, text.find('/'));
-    const std::string_view target = text == authority ? "/" : text.substr(authority.size());
-    std::string_view rest = authority;
-    const bool is_v6 = take_prefix(rest, "[");
-    const std::string_view host = rest.substr(0, rest.find(is_v6 ? ']' : ':'));
-    rest.remove_prefix(host.size());
-    if (is_v6 && !take_prefix(rest, "]")) return refusal;
-    uint16_t port = rest.empty() ? kHttpsPort : 0;
-    if (take_prefix(rest, ":")) port = to_number<uint16_t>(rest).value_or(0);
-    const auto fits = [is_v6](char c) {
-        return is_letter_or_digit(c) || c == '.' || (is_v6 ? c == ':' : c == '-' || c == '_');
-    };
-    if (host.empty() || !std::ranges::all_of(host, fits) || port == 0 ||
-        !http::is_origin_target(target))
-        return refusal;
-    return Url{std::string(host), port, std::string(authority), std::string(target)};
+    if (const auto url = http::parse_endpoint(text); url && url->has_tls) return *url;
+    return fail(Errc::InvalidArgument, "'" + printable(text) + "' is no https URL");
 }
 
 std::string to_base64url(std::string_view bytes) {

@@ -8,16 +8,12 @@
 
 #include "base/result.h"
 #include "proto/acme/limits.def"
+#include "proto/http/url.h"
 
 namespace asterias::acme {
 
-struct Url {
-    std::string host;  // without brackets
-    uint16_t port = 0;
-    std::string authority, target;  // for the header Host, and for the request line
-};
 // Takes only https. Errors: InvalidArgument.
-Result<Url> read_url(std::string_view text);
+Result<http::Endpoint> read_url(std::string_view text);
 
 // Without padding, as JOSE writes it.
 std::string to_base64url(std::string_view bytes);

@@ -64,19 +64,6 @@ std::vector<std::string_view> items_of(std::string_view list) {
     return items;
 }
 
-std::optional<std::string> percent_decoded(std::string_view text) {
-    std::string out;
-    while (text.contains('%')) {
-        out += cut(text, "%");
-        const auto byte = number_of(text.substr(0, 2), 16);
-        if (!byte || text.size() < 2) return std::nullopt;
-        out += static_cast<char>(*byte);
-        text.remove_prefix(2);
-    }
-    out += text;
-    return out;
-}
-
 std::optional<Pairs> parse_query(std::string_view text) {
     Pairs pairs;
     while (!text.empty()) {

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "proto/http/message.h"
+#include "proto/http/url.h"
 
 namespace asterias::http {
 
@@ -34,8 +35,7 @@ Head head_of(const Message& message);
 std::string lower(std::string_view text);
 // Splits a comma-separated list, trims the items, and drops empty items.
 std::vector<std::string_view> items_of(std::string_view list);
-// These return nullopt for an invalid percent escape. A plus sign means a space only in a query.
-std::optional<std::string> percent_decoded(std::string_view text);
+// Returns nullopt for an invalid percent escape. A plus sign means a space.
 std::optional<Pairs> parse_query(std::string_view text);
 // Returns the reason phrase, such as "Not Found" for 404, or an empty string for a rare status.
 std::string_view reason_of(int code);

@@ -5,7 +5,7 @@
 
 #include "base/result.h"
 #include "base/text.h"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 #include "proto/s3/dates.h"
 #include "proto/s3/digest.h"
 #include "wire/json/json.h"

@@ -68,10 +68,9 @@ std::string_view first_field(std::string_view rest, uint64_t wanted_type) {
     return {};
 }
 
-bool is_host_text(std::string_view host, bool is_bracketed) {
-    const std::string_view letters =
-        is_bracketed ? "0123456789abcdef:." : "abcdefghijklmnopqrstuvwxyz0123456789.-_";
-    return !host.empty() && lower_case(host).find_first_not_of(letters) == std::string::npos;
+bool has_valid_brackets(const http::Endpoint& endpoint) {
+    return !endpoint.authority.starts_with('[') ||
+           endpoint.host.find_first_not_of("0123456789abcdefABCDEF:.") == std::string::npos;
 }
 
 }  // namespace
@@ -138,28 +137,14 @@ uint64_t rejected_spans(std::string_view response) {
 
 bool is_retryable(int status) { return status == 429 || (status >= 502 && status <= 504); }
 
-Result<Endpoint> read_endpoint(std::string_view url) {
-    const auto wrong = fail(Errc::InvalidArgument,
-                            "takes a URL such as http://localhost:4318 or "
-                            "https://collector.example/v1/traces, without a user or a query");
-    Endpoint endpoint;
-    endpoint.has_tls = take_prefix(url, "https://");
-    if (!endpoint.has_tls && !take_prefix(url, "http://")) return wrong;
-    std::string_view rest = url.substr(0, url.find('/'));
-    endpoint.authority = rest;
-    url.remove_prefix(rest.size());
-    endpoint.target = url.size() > 1 ? url : "/v1/traces";
-    const bool is_bracketed = take_prefix(rest, "[");
-    endpoint.host = rest.substr(0, rest.find(is_bracketed ? ']' : ':'));
-    rest.remove_prefix(endpoint.host.size());
-    if (!is_host_text(endpoint.host, is_bracketed) || (is_bracketed && !take_prefix(rest, "]")))
-        return wrong;
-    if (rest.empty()) rest = endpoint.has_tls ? ":443" : ":80";
-    if (take_prefix(rest, ":")) endpoint.port = to_number<uint16_t>(rest).value_or(0);
-    if (endpoint.port == 0 || !http::is_origin_target(endpoint.target) ||
-        endpoint.target.find_first_of("?#") != std::string::npos)
-        return wrong;
-    return endpoint;
+Result<http::Endpoint> read_endpoint(std::string_view url) {
+    auto endpoint = http::parse_endpoint(url);
+    if (!endpoint || !has_valid_brackets(*endpoint) || url.find_first_of("?#") != url.npos)
+        return fail(Errc::InvalidArgument,
+                    "takes a URL such as http://localhost:4318 or "
+                    "https://collector.example/v1/traces, without a user or a query");
+    if (endpoint->target == "/") endpoint->target = "/v1/traces";
+    return *endpoint;
 }
 
 Result<http::Pairs> read_headers(std::string_view list) {

@@ -5,6 +5,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "proto/http/request.h"
+#include "proto/http/url.h"
 #include "proto/trace/context.h"
 
 namespace asterias::trace {
@@ -48,15 +49,9 @@ std::string export_request(const Attributes& resource, std::string_view version,
 uint64_t rejected_spans(std::string_view response);
 bool is_retryable(int status);
 
-struct Endpoint {
-    bool has_tls = false;
-    std::string authority, host;
-    uint16_t port = 0;
-    std::string target;
-};
 // The errors of these three are InvalidArgument, and never repeat the text, which may be secret.
 // A URL without a path gets /v1/traces.
-Result<Endpoint> read_endpoint(std::string_view url);
+Result<http::Endpoint> read_endpoint(std::string_view url);
 // Reads "name=value,name=value" with percent escapes, as in OTEL_EXPORTER_OTLP_HEADERS.
 Result<http::Pairs> read_headers(std::string_view list);
 Result<double> read_ratio(std::string_view text);

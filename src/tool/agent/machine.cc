@@ -17,8 +17,7 @@ namespace {
 
 Result<port::Address> with_port(const std::string& text, uint16_t usual) {
     if (names::Ip::parse(text)) return port::Address{text, usual};
-    const bool has_port = text.contains(':') && !text.ends_with(']');
-    auto address = port::Address::parse(has_port ? text : text + ":" + std::to_string(usual));
+    auto address = port::Address::parse(text, usual);
     if (!address || text.contains('/'))
         return fail(Errc::InvalidArgument, "'" + text + "' is not HOST or HOST:PORT");
     return address;

@@ -10,6 +10,7 @@
 #include "client/console/version.h"
 #include "client/http_exchange.h"
 #include "client/login.h"
+#include "proto/http/url.h"
 #include "tool/transfer/stop_signal.h"
 #include "tool/transfer/transfer_link.h"
 #include "tool/transfer/transfer_report.h"
@@ -287,14 +288,13 @@ private:
     std::vector<std::string> notes_;
 };
 
-Result<ConsulPort> source_of(std::string_view url, AccessOptions options) {
-    options.tls = url.starts_with("consuls://");
-    url.remove_prefix(url.find("://") + 3);
-    if (url.ends_with('/')) url.remove_suffix(1);
-    const bool has_port = url.contains(':') && !url.ends_with(']');
-    auto address = port::Address::parse(std::string(url) + (has_port ? "" : ":8500"));
+Result<ConsulPort> source_of(std::string_view text, AccessOptions options) {
+    const http::Url url =
+        http::Url::split(text, http::Url::Syntax::AnyPassword).value_or(http::Url{});
+    options.tls = url.scheme == "consuls";
+    auto address = port::Address::parse(url.authority, 8500);
     const Access access = TRY(access_of(options, {"--source-", "ASTERIAS_SOURCE_PASSWORD"}));
-    if (!address || address->host.empty() || url.find_first_of("/@") != url.npos ||
+    if (!address || url.login || url.has_target() ||
         access.password.find_first_of("\r\n") != std::string::npos)
         return fail(Errc::InvalidArgument,
                     "the URL of Consul is not consul://HOST[:PORT]; its token belongs in "

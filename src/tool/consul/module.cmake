@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/json port client client/console tool/transfer)
+module(COLD DEPS base wire/json port proto/http client client/console tool/transfer)

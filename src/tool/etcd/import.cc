@@ -6,6 +6,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/login.h"
+#include "proto/http/url.h"
 #include "tool/etcd/follower.h"
 #include "tool/etcd/merger.h"
 #include "tool/etcd/scan.h"
@@ -21,17 +22,12 @@ Duration patience_of(const TransferOptions& options) {
 }
 
 Result<EtcdPort> source_of(const TransferOptions& options, AccessOptions access) {
-    std::string_view url = options.file;
-    access.tls = url.starts_with("etcds://");
-    url.remove_prefix(url.find("://") + 3);
-    if (const size_t at = url.rfind('@'); at != url.npos) {
-        access.user = url.substr(0, at);
-        url.remove_prefix(at + 1);
-    }
-    if (url.ends_with('/')) url.remove_suffix(1);
-    const bool has_port = url.contains(':') && !url.ends_with(']');
-    auto address = port::Address::parse(std::string(url) + (has_port ? "" : ":2379"));
-    if (!address || address->host.empty() || url.contains('/') || access.user.contains(':'))
+    const http::Url url =
+        http::Url::split(options.file, http::Url::Syntax::AnyPassword).value_or(http::Url{});
+    access.tls = url.scheme == "etcds";
+    if (url.login) access.user = *url.login;
+    auto address = port::Address::parse(url.authority, 2379);
+    if (!address || url.has_target() || access.user.contains(':'))
         return fail(Errc::InvalidArgument,
                     "the URL of etcd is not etcd://[USER@]HOST[:PORT]; its password belongs in "
                     "ASTERIAS_SOURCE_PASSWORD or --source-password-file");

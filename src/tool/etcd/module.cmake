@@ -1,2 +1,2 @@
-module(COLD DEPS base wire/json port proto/grpc proto/etcd facet/etcd client client/console
-                 tool/transfer)
+module(COLD DEPS base wire/json port proto/grpc proto/etcd proto/http facet/etcd client
+                 client/console tool/transfer)

@@ -1,11 +1,10 @@
 #include "tool/follow/source.h"
 
-#include <charconv>
-
 #include "client/console/text.h"
 #include "client/endpoints.h"
 #include "client/login.h"
 #include "client/reply_map.h"
+#include "proto/http/url.h"
 #include "proto/psync/handshake.h"
 #include "tool/transfer/transfer_link.h"
 #include "wire/errors/kinds.h"
@@ -15,40 +14,19 @@ namespace {
 
 constexpr Duration kSourceEntryTime = seconds(5);
 
-std::string percent_decoded(std::string_view text) {
-    std::string plain;
-    for (size_t i = 0; i < text.size(); ++i) {
-        auto byte = static_cast<uint8_t>(text[i]);
-        if (uint8_t coded = 0; byte == '%' && i + 2 < text.size()) {
-            const char* const end = text.data() + i + 3;
-            if (std::from_chars(end - 2, end, coded, 16).ptr == end) {
-                byte = coded;
-                i += 2;
-            }
-        }
-        plain += static_cast<char>(byte);
-    }
-    return plain;
-}
-
 }  // namespace
 
 Result<RedisUrl> RedisUrl::parse(std::string_view text) {
-    RedisUrl url{.tls = text.starts_with("rediss://")};
-    text.remove_prefix(std::min(text.size(), text.find("://") + 3));
-    if (const size_t at = text.rfind('@'); at != text.npos) {
-        const size_t colon = std::min(text.find(':'), at);
-        url.user = percent_decoded(text.substr(0, colon));
-        if (colon < at) url.password = percent_decoded(text.substr(colon + 1, at - colon - 1));
-        text.remove_prefix(at + 1);
-    }
-    if (text.ends_with('/')) text.remove_suffix(1);
-    if (text.find_first_of("/?") != text.npos)
+    const http::Url parts =
+        http::Url::split(text, http::Url::Syntax::AnyPassword).value_or(http::Url{});
+    RedisUrl url{.tls = parts.scheme == "rediss"};
+    url.user = http::percent_decoded_leniently(parts.user());
+    url.password = http::percent_decoded_leniently(parts.password());
+    if (parts.has_target() || parts.authority.contains('?'))
         return fail(Errc::InvalidArgument,
                     "all databases of Redis are copied; end its URL after the port");
-    const bool has_port = text.contains(':') && !text.ends_with(']');
-    auto address = port::Address::parse(std::string(text) + (has_port ? "" : ":6379"));
-    if (!address || address->host.empty() || address->port == 0)
+    auto address = port::Address::parse(parts.authority, 6379);
+    if (!address || address->port == 0)
         return fail(Errc::InvalidArgument, "the URL of Redis is not redis://[USER@]HOST[:PORT]");
     url.address = std::move(*address);
     return url;

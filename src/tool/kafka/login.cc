@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "client/console/secret.h"
+#include "proto/http/url.h"
 
 namespace asterias::app::from_kafka {
 namespace {
@@ -110,27 +111,22 @@ Result<> translate_java(Properties& properties, const AccessOptions& options) {
     return translate_stores(properties, options);
 }
 
-Result<> add_url(Properties& properties, std::string_view url) {
+Result<> add_url(Properties& properties, std::string_view text) {
     const auto malformed = [] {
         return fail(Errc::InvalidArgument,
                     "the URL of Kafka is not kafka://[USER@]HOST[:PORT][,HOST[:PORT]]; its "
                     "password belongs in ASTERIAS_SOURCE_PASSWORD, --source-password-file or "
                     "--source-config");
     };
-    url.remove_prefix(url.find("://") + 3);
-    if (const size_t at = url.rfind('@'); at != url.npos) {
-        if (url.substr(0, at).contains(':')) return malformed();
-        properties["sasl.username"] = url.substr(0, at);
-        url.remove_prefix(at + 1);
-    }
-    if (url.ends_with('/')) url.remove_suffix(1);
-    if (url.empty() || url.contains('/')) return malformed();
+    const http::Url url =
+        http::Url::split(text, http::Url::Syntax::AnyPassword).value_or(http::Url{});
+    if (url.authority.empty() || url.has_target() || url.login.value_or("").contains(':'))
+        return malformed();
+    if (url.login) properties["sasl.username"] = *url.login;
     std::string servers;
-    for (const auto part : std::views::split(url, ',')) {
-        const std::string text(part.begin(), part.end());
-        const bool has_port = text.contains(':') && !text.ends_with(']');
-        const auto address = port::Address::parse(has_port ? text : text + ":9092");
-        if (!address || address->host.empty()) return malformed();
+    for (const auto part : std::views::split(url.authority, ',')) {
+        const auto address = port::Address::parse(std::string_view(part), 9092);
+        if (!address) return malformed();
         servers += (servers.empty() ? "" : ",") + address->describe();
     }
     properties.erase("metadata.broker.list");

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/ascii.h"
-#include "proto/http/request.h"
+#include "proto/http/url.h"
 
 namespace asterias::app::from_rabbitmq {
 namespace {
@@ -16,7 +16,10 @@ Result<std::string> decoded_part(std::string_view text) {
 }  // namespace
 
 Result<Url> Url::parse(std::string_view text) {
-    Url url{.is_amqp = take_prefix(text, "amqp")};
+    const http::Url parts =
+        http::Url::split(text, http::Url::Syntax::AnyPassword).value_or(http::Url{});
+    Url url{.is_amqp = text.starts_with("amqp"),
+            .has_tls = parts.scheme == "amqps" || parts.scheme == "https"};
     const auto malformed = [&url] {
         return fail(Errc::InvalidArgument,
                     url.is_amqp ? "the URL of RabbitMQ is amqp://[USER@]HOST[:PORT][/VHOST], or "
@@ -24,29 +27,21 @@ Result<Url> Url::parse(std::string_view text) {
                                 : "the URL of the management API is http://HOST[:PORT][/PREFIX], "
                                   "or the same with https");
     };
-    if (!url.is_amqp && !take_prefix(text, "http")) return malformed();
-    url.has_tls = take_prefix(text, "s");
-    if (!take_prefix(text, "://")) return malformed();
-    if (const size_t at = text.rfind('@'); at != text.npos) {
-        const size_t colon = std::min(text.find(':'), at);
-        url.user = TRY(decoded_part(text.substr(0, colon)));
-        if (colon < at) url.password = TRY(decoded_part(text.substr(colon + 1, at - colon - 1)));
-        text.remove_prefix(at + 1);
-    }
-    if (std::ranges::any_of(text, [](unsigned char c) { return c <= ' ' || c == '?' || c == '#'; }))
+    if (!url.has_tls && parts.scheme != "amqp" && parts.scheme != "http") return malformed();
+    url.user = TRY(decoded_part(parts.user()));
+    url.password = TRY(decoded_part(parts.password()));
+    if (std::ranges::any_of(parts.authority + parts.target,
+                            [](unsigned char c) { return c <= ' ' || c == '?' || c == '#'; }))
         return malformed();
-    const std::string_view host = text.substr(0, text.find('/'));
-    std::string_view path = text.substr(host.size());
+    std::string_view path = parts.target;
     if (!url.is_amqp)
         url.path = path.substr(0, path.size() - path.ends_with('/'));
     else if (take_prefix(path, "/"))
         url.path = TRY(decoded_part(path));
     const uint16_t usual = url.is_amqp ? (url.has_tls ? kAmqpsPort : kAmqpPort)
                                        : (url.has_tls ? kManagementTlsPort : kManagementPort);
-    const bool has_port = host.contains(':') && !host.ends_with(']');
-    auto address =
-        port::Address::parse(std::string(host) + (has_port ? "" : ":" + std::to_string(usual)));
-    if (!address || address->host.empty() || address->port == 0) return malformed();
+    auto address = port::Address::parse(parts.authority, usual);
+    if (!address || address->port == 0) return malformed();
     url.address = std::move(*address);
     return url;
 }

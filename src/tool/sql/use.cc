@@ -4,7 +4,7 @@
 
 #include "client/console/text.h"
 #include "client/console/version.h"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 #include "runtime/epoll/system.h"
 #include "runtime/epoll/tls/certificates.h"
 #include "tool/sql/program.h"

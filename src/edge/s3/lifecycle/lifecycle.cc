@@ -4,7 +4,7 @@
 
 #include "edge/s3/lifecycle/document.h"
 #include "edge/s3/operations.h"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 
 namespace asterias::edge_s3 {
 namespace {

@@ -8,7 +8,7 @@
 #include "base/ascii.h"
 #include "base/big_endian.h"
 #include "facet/file/events/calls.h"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 #include "wire/json/writer.h"
 
 namespace asterias::file {

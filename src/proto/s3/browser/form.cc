@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/result.h"
-#include "proto/http/percent.h"
+#include "proto/http/url.h"
 #include "proto/s3/browser/form_policy.h"
 #include "proto/s3/signature.h"
 #include "proto/s3/versions.h"
