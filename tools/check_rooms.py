@@ -45,7 +45,7 @@ HEAVY = {
     "xxhash.h": {"wire/xxh3"},
     "lua5.1/": {"facet/lua"},
     "nghttp2/": {"proto/grpc", "proto/http2"},
-    "protozero/": {"proto/etcd"},
+    "protozero/": {"proto/etcd", "proto/trace"},
     "grpcpp/": set(),
     "spdlog/": {"client/console"},
     "CLI/": {"proto/cli"},

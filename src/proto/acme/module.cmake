@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/json proto/http proto/caching)
+module(COLD DEPS base wire/json proto/http)

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "proto/acme/limits.def"
-#include "proto/caching/fields.h"
+#include "proto/http/request.h"
 
 namespace asterias::acme {
 namespace {
@@ -23,7 +23,7 @@ Duration Response::pause(WallTime now) const {
     int64_t wanted = 0;
     if (const auto number = http::number_of(retry_after))
         wanted = static_cast<int64_t>(std::min<uint64_t>(*number, kPauseSecondsMost));
-    else if (const auto date = caching::parse_date(retry_after))
+    else if (const auto date = http::parse_date(retry_after))
         wanted = *date - now.millis() / 1000;
     return seconds(
         std::clamp<int64_t>(wanted, 0, is_success() ? kPollSecondsMost : kPauseSecondsMost));

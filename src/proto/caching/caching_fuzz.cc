@@ -2,6 +2,7 @@
 // headers are, nothing personal is shared, and nothing is used for longer than the policy allows.
 #include "base/check.h"
 #include "proto/caching/response.h"
+#include "proto/http/request.h"
 
 using namespace asterias;
 using namespace asterias::caching;
@@ -40,8 +41,8 @@ void check_stored(const http::Message& request, const http::Message& response,
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     const std::string_view text(reinterpret_cast<const char*>(bytes), size);
-    if (const auto date = parse_date(text); date && *date >= 0)
-        CHECK(parse_date(http::date_of(*date)) == date || *date >= 253'402'300'800,
+    if (const auto date = http::parse_date(text); date && *date >= 0)
+        CHECK(http::parse_date(http::date_of(*date)) == date || *date >= 253'402'300'800,
               "a date before the year 10000 survives its formatting");
     http::Message request, response, news;
     size_t at = 0;

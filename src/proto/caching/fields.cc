@@ -1,12 +1,11 @@
 #include "proto/caching/fields.h"
 
 #include <algorithm>
-#include <array>
-#include <chrono>
 #include <set>
 
 #include "base/ascii.h"
 #include "proto/caching/limits.def"
+#include "proto/http/request.h"
 
 namespace asterias::caching {
 namespace {
@@ -66,35 +65,6 @@ void read_directive(std::string_view item, Directives& to) {
     }
 }
 
-// In a pattern, d, y, h, m and s are digits of the day, the year and the time, and _ is a digit of
-// the day or a blank. N is a letter of the month. Each other character stands for itself.
-std::optional<int64_t> match_date(std::string_view text, std::string_view pattern) {
-    namespace chrono = std::chrono;
-    constexpr std::string_view kMonths = "janfebmaraprmayjunjulaugsepoctnovdec", kParts = "dyhms";
-    if (text.size() != pattern.size()) return std::nullopt;
-    std::array<int, kParts.size()> parts{};
-    std::string month;
-    for (size_t i = 0; i < text.size(); ++i) {
-        const char wanted = pattern[i] != '_' ? pattern[i] : text[i] == ' ' ? ' ' : 'd';
-        if (wanted == 'N')
-            month += lower_letter(text[i]);
-        else if (kParts.contains(wanted) && is_digit(text[i]))
-            parts[kParts.find(wanted)] = parts[kParts.find(wanted)] * 10 + (text[i] - '0');
-        else if (kParts.contains(wanted) || lower_letter(text[i]) != lower_letter(wanted))
-            return std::nullopt;
-    }
-    auto [day, year, hour, minute, second] = parts;
-    if (!pattern.contains("yyyy")) year += year < 70 ? 2000 : 1900;
-    const size_t at = kMonths.find(month);
-    if (at == std::string_view::npos || at % 3 != 0) return std::nullopt;
-    const chrono::year_month_day date{chrono::year(year),
-                                      chrono::month(static_cast<unsigned>(at / 3 + 1)),
-                                      chrono::day(static_cast<unsigned>(day))};
-    if (!date.ok() || hour > 23 || minute > 59 || second > 60) return std::nullopt;
-    return chrono::sys_seconds(chrono::sys_days(date)).time_since_epoch().count() +
-           (hour * 3600 + minute * 60 + second);
-}
-
 // To a service behind CGI or WSGI, X_Tenant and X-Tenant are the same header.
 char vary_letter(char c) { return c == '_' ? '-' : lower_letter(c); }
 
@@ -151,19 +121,10 @@ Duration age_of(const http::Message& response) {
     return seconds_in(http::trimmed(age.substr(0, age.find_first_of(",;")))).value_or(Duration());
 }
 
-std::optional<int64_t> parse_date(std::string_view text) {
-    const size_t weekday = text.find_first_of(", ");
-    if (weekday < 3 || weekday > 9) return std::nullopt;
-    for (const char* pattern :
-         {", dd NNN yyyy hh:mm:ss GMT", ", dd-NNN-yy hh:mm:ss GMT", " NNN _d hh:mm:ss yyyy"})
-        if (const auto date = match_date(text.substr(weekday), pattern)) return date;
-    return std::nullopt;
-}
-
 std::optional<int64_t> date_in(const http::Message& message, std::string_view header) {
     const auto lines = std::ranges::count_if(
         message.fields, [header](const auto& field) { return http::is_named(field.name, header); });
-    return lines == 1 ? parse_date(message.header(header).value_or("")) : std::nullopt;
+    return lines == 1 ? http::parse_date(message.header(header).value_or("")) : std::nullopt;
 }
 
 std::optional<std::string> vary_of(const http::Message& response) {

@@ -30,9 +30,6 @@ std::vector<std::string_view> members_of(std::string_view list);
 // Returns the header Age, or 0 if it is missing or no number.
 Duration age_of(const http::Message& response);
 
-// Parses the three forms of RFC 9110, section 5.6.7, into seconds since 1970. A year of two digits
-// lies between 1970 and 2069.
-std::optional<int64_t> parse_date(std::string_view text);
 // Returns nullopt unless the message has exactly one such header, and it is a date.
 std::optional<int64_t> date_in(const http::Message& message, std::string_view header);
 

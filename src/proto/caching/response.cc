@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "proto/http/request.h"
+
 namespace asterias::caching {
 namespace {
 
@@ -43,7 +45,8 @@ bool allows_range(const http::Message& request, const http::Message& stored) {
     if (!condition) return true;
     if (condition->starts_with('"')) return condition == stored.header("etag");
     const auto modified = date_in(stored, "last-modified");
-    return modified && modified == parse_date(*condition) && modified < date_in(stored, "date");
+    return modified && modified == http::parse_date(*condition) &&
+           modified < date_in(stored, "date");
 }
 
 struct Range {

@@ -40,16 +40,6 @@ Verdict verdict(std::string_view response, std::string_view request, int held) {
     return verdict_of(terms(response).value(), wish(request), seconds(held));
 }
 
-TEST(CachingRules, DatesHaveThreeFormsAndNoOthers) {
-    for (const char* text : {"Sun, 06 Nov 1994 08:49:37 GMT", "Sunday, 06-Nov-94 08:49:37 GMT",
-                             "Sun Nov  6 08:49:37 1994", "SUN, 06 NOV 1994 08:49:37 gmt"})
-        EXPECT_EQ(parse_date(text), kNow) << text;
-    for (const char* text :
-         {"", "0", "Sun, 06 Nov 1994 08:49:37 UTC", "Sun, 06 Nov 94 08:49:37 GMT",
-          "Sun, 31 Nov 1994 08:49:37 GMT", "Sun, 06 ovD 1994 08:49:37 GMT"})
-        EXPECT_EQ(parse_date(text), std::nullopt) << text;
-}
-
 TEST(CachingRules, TheMostSpecificLifetimeCounts) {
     EXPECT_EQ(fresh_for("Cache-Control: max-age=9, s-maxage=5|Age: 2"), 3);
     EXPECT_EQ(fresh_for(R"(Cache-Control: a="x, max-age=99", MAX-AGE="7"|Expires: 0)"), 7);

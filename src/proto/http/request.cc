@@ -1,6 +1,7 @@
 #include "proto/http/request.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 
 #include "base/ascii.h"
@@ -30,6 +31,35 @@ void add_field(Pairs& fields, std::string name, std::string_view value) {
         }
     }
     fields.emplace_back(std::move(name), value);
+}
+
+// In a pattern, d, y, h, m and s are digits of the day, the year and the time, and _ is a digit of
+// the day or a blank. N is a letter of the month. Each other character stands for itself.
+std::optional<int64_t> match_date(std::string_view text, std::string_view pattern) {
+    namespace chrono = std::chrono;
+    constexpr std::string_view kMonths = "janfebmaraprmayjunjulaugsepoctnovdec", kParts = "dyhms";
+    if (text.size() != pattern.size()) return std::nullopt;
+    std::array<int, kParts.size()> parts{};
+    std::string month;
+    for (size_t i = 0; i < text.size(); ++i) {
+        const char wanted = pattern[i] != '_' ? pattern[i] : text[i] == ' ' ? ' ' : 'd';
+        if (wanted == 'N')
+            month += lower_letter(text[i]);
+        else if (kParts.contains(wanted) && text[i] >= '0' && text[i] <= '9')
+            parts[kParts.find(wanted)] = parts[kParts.find(wanted)] * 10 + (text[i] - '0');
+        else if (kParts.contains(wanted) || lower_letter(text[i]) != lower_letter(wanted))
+            return std::nullopt;
+    }
+    auto [day, year, hour, minute, second] = parts;
+    if (!pattern.contains("yyyy")) year += year < 70 ? 2000 : 1900;
+    const size_t at = kMonths.find(month);
+    if (at == std::string_view::npos || at % 3 != 0) return std::nullopt;
+    const chrono::year_month_day date{chrono::year(year),
+                                      chrono::month(static_cast<unsigned>(at / 3 + 1)),
+                                      chrono::day(static_cast<unsigned>(day))};
+    if (!date.ok() || hour > 23 || minute > 59 || second > 60) return std::nullopt;
+    return chrono::sys_seconds(chrono::sys_days(date)).time_since_epoch().count() +
+           (hour * 3600 + minute * 60 + second);
 }
 
 }  // namespace
@@ -139,6 +169,15 @@ std::string date_of(int64_t unix_seconds) {
     out.append(" ").append(std::to_string(static_cast<int>(date.year()))).append(" ");
     out.append(two(of_day.hours().count())).append(":").append(two(of_day.minutes().count()));
     return out.append(":").append(two(of_day.seconds().count())).append(" GMT");
+}
+
+std::optional<int64_t> parse_date(std::string_view text) {
+    const size_t weekday = text.find_first_of(", ");
+    if (weekday < 3 || weekday > 9) return std::nullopt;
+    for (const char* pattern :
+         {", dd NNN yyyy hh:mm:ss GMT", ", dd-NNN-yy hh:mm:ss GMT", " NNN _d hh:mm:ss yyyy"})
+        if (const auto date = match_date(text.substr(weekday), pattern)) return date;
+    return std::nullopt;
 }
 
 }  // namespace asterias::http

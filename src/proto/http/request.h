@@ -41,5 +41,8 @@ std::optional<Pairs> parse_query(std::string_view text);
 std::string_view reason_of(int code);
 // Formats a time as "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, section 5.6.7).
 std::string date_of(int64_t unix_seconds);
+// Parses the three forms of RFC 9110, section 5.6.7, into seconds since 1970. A year of two digits
+// lies between 1970 and 2069.
+std::optional<int64_t> parse_date(std::string_view text);
 
 }  // namespace asterias::http

@@ -130,5 +130,15 @@ TEST(HttpServer, OnlyAClientOfHttp11ReceivesContinue) {
     EXPECT_FALSE(response_to("PUT / HTTP/1.0\r\n" + expect, 200, 2).contains("Continue"));
 }
 
+TEST(HttpRequest, DatesHaveThreeFormsAndNoOthers) {
+    for (const char* text : {"Sun, 06 Nov 1994 08:49:37 GMT", "Sunday, 06-Nov-94 08:49:37 GMT",
+                             "Sun Nov  6 08:49:37 1994", "SUN, 06 NOV 1994 08:49:37 gmt"})
+        EXPECT_EQ(parse_date(text), 784'111'777) << text;
+    for (const char* text :
+         {"", "0", "Sun, 06 Nov 1994 08:49:37 UTC", "Sun, 06 Nov 94 08:49:37 GMT",
+          "Sun, 31 Nov 1994 08:49:37 GMT", "Sun, 06 ovD 1994 08:49:37 GMT"})
+        EXPECT_EQ(parse_date(text), std::nullopt) << text;
+}
+
 }  // namespace
 }  // namespace asterias::http

@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "proto/http/message.h"
+#include "proto/http/request.h"
 
 namespace asterias::s3 {
 
@@ -25,18 +26,14 @@ std::optional<int64_t> parse_compact_date(std::string_view text) {
 }
 
 std::optional<int64_t> parse_http_date(std::string_view text) {
-    constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
     http::cut(text, ", ");
-    const std::string_view day = http::cut(text, " "), month = http::cut(text, " ");
-    const size_t at = kMonths.find(month);
-    if (month.size() != 3 || at == std::string_view::npos || at % 3 != 0) return std::nullopt;
-    std::string compact(http::cut(text, " "));
-    compact.append(at < 27 ? "0" : "").append(std::to_string(at / 3 + 1));
-    compact.append(day.size() == 1 ? "0" : "").append(day).append("T");
-    for (const char* separator : {":", ":", " "})
-        compact += http::cut(text, separator);
-    if (text != "GMT" && text != "UTC" && text != "+0000" && text != "-0000") return std::nullopt;
-    return parse_compact_date(compact + "Z");
+    const size_t blank = text.rfind(' ');
+    const std::string_view zone = text.substr(blank + 1);
+    if (zone != "GMT" && zone != "UTC" && zone != "+0000" && zone != "-0000") return std::nullopt;
+    const std::string date = (text.find(' ') == 1 ? "0" : "") + std::string(text.substr(0, blank));
+    const auto second = http::parse_date("Sun, " + date + " GMT");  // the weekday is not checked
+    const bool has_usual_case = second && date[3] < 'a' && date[4] >= 'a' && date[5] >= 'a';
+    return has_usual_case ? second : std::nullopt;
 }
 
 std::optional<int64_t> parse_iso_date(std::string_view text) {

@@ -55,6 +55,10 @@ TEST(S3Dates, AreReadAndWritten) {
     EXPECT_EQ(parse_compact_date("20130231T000000Z"), std::nullopt);
     for (int64_t second = 0; second < 40'000'000; second += 2'000'003)
         EXPECT_EQ(parse_http_date(http::date_of(second)), second);
+    EXPECT_EQ(parse_http_date("Sun, 6 Nov 1994 08:49:37 +0000"), 784'111'777);
+    for (const char* text : {"", "GMT", "Sun, 06 Nov 1994 08:49:37",
+                             "Sun, 06 NOV 1994 08:49:37 GMT", "Sunday, 06-Nov-94 08:49:37 GMT"})
+        EXPECT_EQ(parse_http_date(text), std::nullopt) << text;
     for (const char* text : {"2013-05-24T00:00:00Z", "2013-05-24T00:00:00.999999999Z",
                              "2013-05-24T01:30:00+01:30", "2013-05-23T22:00:00.0-02:00"})
         EXPECT_EQ(parse_iso_date(text), kExampleSecond) << text;

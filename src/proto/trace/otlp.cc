@@ -1,6 +1,8 @@
 #include "proto/trace/otlp.h"
 
 #include <algorithm>
+#include <protozero/pbf_reader.hpp>
+#include <protozero/pbf_writer.hpp>
 
 #include "base/ascii.h"
 #include "base/big_endian.h"
@@ -11,61 +13,14 @@
 namespace asterias::trace {
 namespace {
 
-constexpr uint64_t kVarint = 0, kFixed64 = 1, kSized = 2, kFixed32 = 5;  // protobuf's wire types
 constexpr uint64_t kStatusError = 2;
 
-void put_varint(std::string& out, uint64_t number) {
-    for (; number >= 128; number >>= 7)
-        out += static_cast<char>(number | 128);
-    out += static_cast<char>(number);
+void put_bytes(protozero::pbf_writer& out, uint32_t field, std::string_view bytes) {
+    out.add_bytes(field, bytes.data(), bytes.size());
 }
 
-void put_number(std::string& out, uint64_t field, uint64_t number) {
-    put_varint(out, field << 3 | kVarint);
-    put_varint(out, number);
-}
-
-void put_fixed(std::string& out, uint64_t field, uint64_t type, uint64_t number) {
-    put_varint(out, field << 3 | type);
-    for (int bytes = type == kFixed64 ? 8 : 4; bytes > 0; --bytes, number >>= 8)
-        out += static_cast<char>(number);
-}
-
-void put_sized(std::string& out, uint64_t field, std::string_view bytes) {
-    put_varint(out, field << 3 | kSized);
-    put_varint(out, bytes.size());
-    out += bytes;
-}
-
-void put_text(std::string& out, uint64_t field, std::string_view text) {
-    put_sized(out, field, without_controls(text.substr(0, kTextBytesMax)));
-}
-
-std::optional<uint64_t> take_varint(std::string_view& rest) {
-    uint64_t number = 0;
-    for (int shift = 0; shift < 64 && !rest.empty(); shift += 7) {
-        const auto byte = static_cast<uint8_t>(rest[0]);
-        rest.remove_prefix(1);
-        number |= uint64_t{byte & 127U} << shift;
-        if (byte < 128) return number;
-    }
-    return std::nullopt;
-}
-
-// Returns the message from the value of its field 1 on, after the length if the field has one.
-std::string_view first_field(std::string_view rest, uint64_t wanted_type) {
-    while (const auto tag = take_varint(rest)) {
-        const uint64_t type = *tag & 7;
-        const std::string_view value = rest;
-        std::optional<uint64_t> size;
-        if (type == kSized) size = take_varint(rest);
-        if (type == kVarint && take_varint(rest)) size = 0;
-        if (type == kFixed64 || type == kFixed32) size = type == kFixed64 ? 8 : 4;
-        if (!size || *size > rest.size()) break;
-        if (*tag == (1 << 3 | wanted_type)) return type == kSized ? rest.substr(0, *size) : value;
-        rest.remove_prefix(*size);
-    }
-    return {};
+void put_text(protozero::pbf_writer& out, uint32_t field, std::string_view text) {
+    out.add_string(field, without_controls(text.substr(0, kTextBytesMax)));
 }
 
 bool has_valid_brackets(const http::Endpoint& endpoint) {
@@ -75,64 +30,59 @@ bool has_valid_brackets(const http::Endpoint& endpoint) {
 
 }  // namespace
 
-void Attributes::add_value(std::string_view key, std::string_view value) {
-    std::string pair;
-    put_sized(pair, 1, key);
-    put_sized(pair, 2, value);
-    put_sized(bytes_, std::to_underlying(field_), pair);
-}
-
 void Attributes::add(std::string_view key, std::string_view text) {
     if (text.empty()) return;
-    std::string value;
+    protozero::pbf_writer owner(bytes_), pair(owner, std::to_underlying(field_));
+    put_bytes(pair, 1, key);
+    protozero::pbf_writer value(pair, 2);
     put_text(value, 1, text);
-    add_value(key, value);
 }
 
 void Attributes::add(std::string_view key, int64_t number) {
-    std::string value;
-    put_number(value, 3, static_cast<uint64_t>(number));
-    add_value(key, value);
+    protozero::pbf_writer owner(bytes_), pair(owner, std::to_underlying(field_));
+    put_bytes(pair, 1, key);
+    protozero::pbf_writer(pair, 2).add_int64(3, number);
 }
 
 void append_span(std::string& spans, const SpanRecord& span) {
-    std::string out;
-    out.reserve(160 + span.attributes.bytes().size());
-    put_sized(out, 1, span.context.trace_id());
-    put_sized(out, 2, big_endian(span.context.span));
-    if (!span.context.state.empty()) put_sized(out, 3, span.context.state);
-    if (span.parent != 0) put_sized(out, 4, big_endian(span.parent));
+    protozero::pbf_writer scope(spans), out(scope, 2);
+    put_bytes(out, 1, span.context.trace_id());
+    put_bytes(out, 2, big_endian(span.context.span));
+    if (!span.context.state.empty()) put_bytes(out, 3, span.context.state);
+    if (span.parent != 0) put_bytes(out, 4, big_endian(span.parent));
     put_text(out, 5, span.name);
-    put_number(out, 6, std::to_underlying(span.kind));
-    put_fixed(out, 7, kFixed64, static_cast<uint64_t>(span.start.micros) * 1000);
-    put_fixed(out, 8, kFixed64,
-              static_cast<uint64_t>(std::max(span.start, span.end).micros) * 1000);
-    out += span.attributes.bytes();
-    if (span.has_failed) {
-        std::string status;
-        put_number(status, 3, kStatusError);
-        put_sized(out, 15, status);
-    }
-    put_fixed(out, 16, kFixed32, span.context.flags);
-    put_sized(spans, 2, out);
+    out.add_uint64(6, std::to_underlying(span.kind));
+    out.add_fixed64(7, static_cast<uint64_t>(span.start.micros) * 1000);
+    out.add_fixed64(8, static_cast<uint64_t>(std::max(span.start, span.end).micros) * 1000);
+    spans += span.attributes.bytes();
+    if (span.has_failed) protozero::pbf_writer(out, 15).add_uint64(3, kStatusError);
+    out.add_fixed32(16, span.context.flags);
 }
 
 std::string export_request(const Attributes& resource, std::string_view version,
                            std::string_view spans) {
-    std::string scope, of_scope, of_resource, request;
+    std::string bytes;
+    protozero::pbf_writer request(bytes), of_resource(request, 1);
+    put_bytes(of_resource, 1, resource.bytes());
+    protozero::pbf_writer of_scope(of_resource, 2), scope(of_scope, 1);
     put_text(scope, 1, "asterias");
     put_text(scope, 2, version);
-    put_sized(of_scope, 1, scope);
-    of_scope += spans;
-    put_sized(of_resource, 1, resource.bytes());
-    put_sized(of_resource, 2, of_scope);
-    put_sized(request, 1, of_resource);
-    return request;
+    scope.commit();
+    bytes += spans;
+    of_scope.commit();
+    of_resource.commit();
+    return bytes;
 }
 
 uint64_t rejected_spans(std::string_view response) {
-    std::string_view count = first_field(first_field(response, kSized), kVarint);
-    return take_varint(count).value_or(0);
+    try {
+        protozero::pbf_reader in(response.data(), response.size());
+        if (!in.next(1, protozero::pbf_wire_type::length_delimited)) return 0;
+        protozero::pbf_reader partial = in.get_message();
+        return partial.next(1, protozero::pbf_wire_type::varint) ? partial.get_uint64() : 0;
+    } catch (const protozero::exception&) {
+        return 0;
+    }
 }
 
 bool is_retryable(int status) { return status == 429 || (status >= 502 && status <= 504); }

@@ -24,8 +24,6 @@ public:
     std::string_view bytes() const { return bytes_; }
 
 private:
-    void add_value(std::string_view key, std::string_view value);
-
     Of field_;
     std::string bytes_;
 };

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/ascii.h"
+#include "wire/json/json.h"
 
 namespace asterias::runtime {
 namespace {
@@ -23,21 +24,9 @@ struct ImportedHash {
 
 // Returns an empty text unless all of `text` is base64 with padding.
 std::string bytes_of_base64(std::string_view text) {
-    constexpr std::string_view kAlphabet =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const size_t letters = std::min(text.find_first_not_of(kAlphabet), text.size());
-    if (text.size() % 4 != 0 || !std::string_view("==").starts_with(text.substr(letters)))
+    if (text.size() % 4 != 0 || text.ends_with("===") || text.find_first_of("-_\r\n") != text.npos)
         return {};
-    std::string bytes;
-    uint32_t bits = 0, count = 0;
-    for (const char letter : text.substr(0, letters)) {
-        bits = (bits & 0xff) << 6 | static_cast<uint32_t>(kAlphabet.find(letter));
-        count += 6;
-        if (count < 8) continue;
-        count -= 8;
-        bytes += static_cast<char>(bits >> count & 0xff);
-    }
-    return bytes;
+    return json::from_base64(text).value_or("");
 }
 
 std::string_view take_hash_field(std::string_view& text) {
