@@ -29,10 +29,12 @@ public:
     void stop() {
         is_stopped_ = true;
         wake();
+        if (on_stop) on_stop();
     }
     bool is_stopped() const { return is_stopped_; }
 
     port::Shard& shard;
+    std::function<void()> on_stop;  // set while the task waits elsewhere than in wait()
 
 private:
     port::Signal changed_;

@@ -2,15 +2,47 @@
 
 #include <deque>
 
+#include "base/text.h"
+#include "core/site/limits.def"
 #include "core/site/messages.h"
-#include "edge/site/exchange.h"
+#include "edge/shared/http_client.h"
 #include "port/co_try.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_site {
 namespace {
 
 // A stop cannot interrupt a lookup or a connect, so a node that shuts down may wait this long.
 constexpr Duration kDialTime = seconds(3);
+constexpr size_t kQuotedBytesMost = 300;
+constexpr http::ResponseLimits kReplyLimits{.total_bytes = site::kReplyBytesMax +
+                                                           http::ResponseLimits{}.head_bytes};
+
+// A connection to a node of the other site.
+struct Exchange {
+    Exchange(port::Shard& shard, std::unique_ptr<port::Connection> connection, std::string own_host)
+        : client(shard, std::move(connection)), host(std::move(own_host)) {}
+
+    edge::HttpClient client;
+    const std::string host;  // the value of the header Host
+};
+
+// Returns the body of a response with the status 200. Errors: Unavailable.
+Result<Bytes> body_of(const http::Response& response) {
+    const auto has_failed = [&](Errc code) {
+        return response.failure && response.failure->code == code;
+    };
+    if (response.ends_with_connection || (has_failed(Errc::Corrupt) && response.status == 0))
+        return fail(Errc::Unavailable, "this is not the HTTP port of a node");
+    if (has_failed(Errc::Corrupt)) return fail(Errc::Unavailable, "its response is malformed");
+    if (has_failed(Errc::Limit) || response.body.size() > site::kReplyBytesMax)
+        return fail(Errc::Unavailable, "its response is too long (site-reply-bytes-max)");
+    if (response.failure) return fail(Errc::Unavailable, response.failure->context);
+    if (response.status == 200) return response.body;
+    const std::string detail = json::parse_or_null(response.body.view()).string("detail");
+    return fail(Errc::Unavailable, "it answers with the status " + std::to_string(response.status) +
+                                       " " + without_controls(detail.substr(0, kQuotedBytesMost)));
+}
 
 class HttpLink final : public site::Link {
 public:
@@ -97,7 +129,7 @@ port::Task<Result<Bytes>> HttpLink::try_all(const Running& call) {
 }
 
 port::Task<Result<Bytes>> HttpLink::post(const Running& call, std::string address) {
-    std::erase_if(idle_, [](const ExchangePtr& one) { return !one->is_reusable(); });
+    std::erase_if(idle_, [](const ExchangePtr& one) { return !one->client.is_reusable(); });
     ExchangePtr exchange;
     if (address == present_ && !idle_.empty()) {
         exchange = std::move(idle_.back());
@@ -109,7 +141,15 @@ port::Task<Result<Bytes>> HttpLink::post(const Running& call, std::string addres
     }
     if (has_ended(call)) co_return fail(Errc::Cancelled, "the call was interrupted");
     busy_.push_back(exchange.get());
-    auto body = co_await exchange->post(call.request, call.patience);
+    edge::HttpClient::Request request{
+        .target = std::string(kLinkPath),
+        .headers = {{"Host", exchange->host}, {"Content-Type", std::string(kLinkType)}},
+        .body = call.request,
+        .limits = kReplyLimits,
+        .timeout = call.patience,
+        .restarts_timeout = true};
+    const http::Response response = co_await exchange->client.send(std::move(request));
+    auto body = body_of(response);
     std::erase(busy_, exchange.get());
     // After a cut, the idle connections are as dead as this one.
     if (body ? address != present_ : address == present_) idle_.clear();
@@ -144,7 +184,7 @@ port::Task<Result<HttpLink::ExchangePtr>> HttpLink::dial(const Running& call, st
 void HttpLink::interrupt() {
     ++interruptions_;
     for (Exchange* exchange : busy_)
-        exchange->give_up("the call was interrupted");
+        exchange->client.cancel();
 }
 
 }  // namespace

@@ -2,16 +2,15 @@
 // Threading: one shard.
 #pragma once
 
-#include "edge/shared/lifetime.h"
+#include "edge/shared/http_client.h"
 #include "edge/shared/trace/settings.h"
 #include "port/net.h"
 #include "port/scope.h"
-#include "proto/http/message.h"
 #include "proto/trace/otlp.h"
 
 namespace asterias::edge_trace {
 
-class Collector final : private port::ConnectionHandler {
+class Collector final {
 public:
     struct Response {
         int status = 0;         // 0 if no response has arrived
@@ -32,30 +31,17 @@ public:
     const std::string& authority() const { return endpoint_.authority; }
 
 private:
-    enum class Stage : uint8_t { Idle, Dialing, Head, Body, Finished };
-
-    port::Task<> dial();
-    void send();
-    port::Consumed on_data(const Bytes& available) override;
-    void on_end_of_stream() override;
-    void on_closed(const Error& why) override { lose(why.describe()); }
-    bool read_head(std::string_view input, size_t& at);
-    bool read_body(std::string_view input, size_t& at);
-    void lose(std::string_view why);
-    void finish();
+    port::Task<> run(Bytes body);
+    port::Task<Response> exchange(Bytes body);
+    // Sets `client_`. The context of an error says why no request can be sent.
+    port::Task<Result<>> dial();
 
     port::Shard& shard_;
     const http::Endpoint endpoint_;
     port::ServerTrust trust_;
-    std::string head_;  // without the length and the empty line
+    edge::HttpClient::Request request_;  // without a body
     const Done done_;
-    Stage stage_ = Stage::Idle;
-    Bytes body_;
-    Response response_;
-    http::HeadScanner scanner_;
-    http::BodyPieces pieces_;
-    std::unique_ptr<port::Connection> connection_;
-    bool is_reusable_ = false;
+    std::optional<edge::HttpClient> client_;
     size_t failed_dials_ = 0;  // chooses among the addresses of the name
     edge::Timer timer_{shard_};
     port::Scope scope_{shard_};

@@ -11,13 +11,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     if (const auto url = acme::read_url(text))
         CHECK((url->authority + url->target).find_first_of(" \r\n") == std::string::npos,
               "a URL cannot add to a request");
-    acme::ResponseReader reader(false);
-    const size_t taken = reader.read(text.substr(0, size / 2));
-    CHECK(taken <= size / 2, "the reader stays within its input");
-    reader.read(text.substr(taken));
-    reader.end();
-    if (!*reader.result) return 0;
-    const acme::Response& response = **reader.result;
+    http::ResponseReader reader({.total_bytes = acme::kResponseBytesMax}, false);
+    reader.read(text);
+    reader.end({Errc::Closed, "the input has ended"});
+    const auto whole = acme::response_of(reader.take());
+    if (!whole) return 0;
+    const acme::Response& response = *whole;
     CHECK(response.pause({}) >= Duration(), "a pause is not negative");
     std::ignore = acme::read_directory(response.body);
     for (const acme::Problem& problem :

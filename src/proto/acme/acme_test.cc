@@ -6,14 +6,6 @@
 namespace asterias::acme {
 namespace {
 
-Result<Response> read_bytewise(std::string_view text, bool is_for_head = false) {
-    ResponseReader reader(is_for_head);
-    for (size_t at = 0, end = 1; end <= text.size(); ++end)
-        at += reader.read(text.substr(at, end - at));
-    reader.end();
-    return *reader.result;
-}
-
 TEST(Acme, AUrlIsHttpsAndCannotAddToARequest) {
     const http::Endpoint url = read_url("https://[::1]:14000/dir?x").value();
     EXPECT_EQ(url.host, "::1");
@@ -26,16 +18,10 @@ TEST(Acme, AUrlIsHttpsAndCannotAddToARequest) {
         EXPECT_FALSE(read_url(wrong)) << wrong;
 }
 
-TEST(Acme, AResponseIsReadInEachFraming) {
-    const std::string head = "HTTP/1.1 200 OK\r\nReplay-Nonce: n\r\n";
-    for (const char* rest : {"Content-Length: 2\r\n\r\n{}", "\r\n{}",
-                             "Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n1\r\n}\r\n0\r\n\r\n"})
-        EXPECT_EQ(read_bytewise(head + rest).value().body, "{}") << rest;
-    EXPECT_EQ(read_bytewise(head + "Content-Length: 2\r\n\r\n", true).value().nonce, "n");
-    EXPECT_FALSE(read_bytewise(head + "Content-Length: 2\r\n\r\n{"));
-    ResponseReader endless(false);
-    endless.read(head + "\r\n" + std::string(kResponseBytesMax, 'x'));
-    EXPECT_EQ(endless.result.value().error().code, Errc::Limit);
+TEST(Acme, AResponseHasItsNonceOrNamesItsLimit) {
+    EXPECT_EQ(response_of({.status = 200, .fields = {{"replay-nonce", "n"}}}).value().nonce, "n");
+    const auto endless = response_of({.status = 200, .failure = Error{Errc::Limit, ""}});
+    EXPECT_TRUE(endless.error().context.ends_with("(acme-response-bytes-max)"));
 }
 
 TEST(Acme, RetryAfterIsSecondsOrADate) {

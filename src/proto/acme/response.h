@@ -1,13 +1,11 @@
-// proto/acme/response.h: reads one whole HTTP response of a certificate authority.
-// Threading: one owner.
+// proto/acme/response.h: what ACME uses of an HTTP response. Threading: values.
 #pragma once
 
-#include <optional>
 #include <string>
 
 #include "base/result.h"
 #include "base/time.h"
-#include "proto/http/message.h"
+#include "proto/http/response.h"
 
 namespace asterias::acme {
 
@@ -21,27 +19,7 @@ struct Response {
     Duration pause(WallTime now) const;
 };
 
-class ResponseReader {
-public:
-    explicit ResponseReader(bool is_for_head) : is_for_head_(is_for_head) {}
-
-    // Returns how many bytes it has consumed. The caller shows the others again.
-    size_t read(std::string_view input);
-    // The connection has ended.
-    void end();
-    // Empty until the response is complete. Errors: Corrupt, Limit, Closed.
-    std::optional<Result<Response>> result;
-
-private:
-    bool read_head(std::string_view input, size_t& at);
-    bool read_piece(std::string_view input, size_t& at);
-
-    const bool is_for_head_;
-    http::HeadScanner scanner_;
-    std::optional<http::BodyPieces> pieces_;
-    bool ends_with_connection_ = false;
-    size_t bytes_ = 0;
-    Response response_;
-};
+// Errors: the failure of the response.
+Result<Response> response_of(const http::Response& response);
 
 }  // namespace asterias::acme

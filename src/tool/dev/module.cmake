@@ -1,4 +1,4 @@
 module(COLD
        DEPS base wire/errors wire/json port runtime/epoll service/node/identity edge/http
-            edge/dashboard proto/http client/console client app/config proto/cli
+            edge/dashboard edge/shared proto/http client/console client app/config proto/cli
        HEAVY fmt::fmt)
