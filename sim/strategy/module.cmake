@@ -1,1 +1,0 @@
-module(DEPS base wire port facet/all service/execute service/rpc edge/shared edge/resp sim/world)
