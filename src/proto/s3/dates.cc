@@ -32,8 +32,10 @@ std::optional<int64_t> parse_http_date(std::string_view text) {
     if (zone != "GMT" && zone != "UTC" && zone != "+0000" && zone != "-0000") return std::nullopt;
     const std::string date = (text.find(' ') == 1 ? "0" : "") + std::string(text.substr(0, blank));
     const auto second = http::parse_date("Sun, " + date + " GMT");  // the weekday is not checked
-    const bool has_usual_case = second && date[3] < 'a' && date[4] >= 'a' && date[5] >= 'a';
-    return has_usual_case ? second : std::nullopt;
+    // S3 takes only the first form of a date, with the month spelled as in "Nov".
+    const bool is_usual =
+        second && date[2] == ' ' && date[3] < 'a' && date[4] >= 'a' && date[5] >= 'a';
+    return is_usual ? second : std::nullopt;
 }
 
 std::optional<int64_t> parse_iso_date(std::string_view text) {
