@@ -61,7 +61,8 @@ port::Task<Collector::Response> Collector::exchange(Bytes body) {
     edge::HttpClient::Request request = request_;
     request.body = std::move(body);
     const http::Response response = co_await client_->send(std::move(request));
-    // A status that has arrived counts even if its body fails, so that accepted spans are not sent twice.
+    // A status that has arrived counts even if its body fails, so that accepted spans are not
+    // sent twice.
     if (response.status == 0)
         co_return Response{
             .trouble = response.failure->code == Errc::Corrupt

@@ -20,7 +20,7 @@ struct Response {
     Bytes body{};
     bool keep_alive = false;
     bool ends_with_connection = false;  // the body has neither a length nor chunks
-    // Set if the response is incomplete: Corrupt, Limit, or the error that was passed to the reader.
+    // Set if the response is incomplete: Corrupt, Limit, or the error that ended the reader.
     std::optional<Error> failure{};
 
     // Returns the first header with this name, or an empty text. Requires: `name` is in lower case.
