@@ -1,1 +1,1 @@
-module(COLD DEPS base wire)
+module(COLD DEPS base wire proto/http)

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "proto/http/message.h"
+#include "proto/http/url.h"
 
 namespace asterias::http {
 
@@ -34,12 +35,14 @@ Head head_of(const Message& message);
 std::string lower(std::string_view text);
 // Splits a comma-separated list, trims the items, and drops empty items.
 std::vector<std::string_view> items_of(std::string_view list);
-// These return nullopt for an invalid percent escape. A plus sign means a space only in a query.
-std::optional<std::string> percent_decoded(std::string_view text);
+// Returns nullopt for an invalid percent escape. A plus sign means a space.
 std::optional<Pairs> parse_query(std::string_view text);
 // Returns the reason phrase, such as "Not Found" for 404, or an empty string for a rare status.
 std::string_view reason_of(int code);
 // Formats a time as "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, section 5.6.7).
 std::string date_of(int64_t unix_seconds);
+// Parses the three forms of RFC 9110, section 5.6.7, into seconds since 1970. A year of two digits
+// lies between 1970 and 2069.
+std::optional<int64_t> parse_date(std::string_view text);
 
 }  // namespace asterias::http
