@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "core/store/well_formed.h"
+#include "facet/queue/api.h"
 #include "facet/queue/groups/places.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/shelf.h"
@@ -15,31 +16,17 @@ using kv::Reply;
 
 constexpr size_t kPeekedBytesMax = 8 * 1024 * 1024;
 
-// Builds a reply of named fields. Names must be string literals. An unset limit is shown as nil.
-class Fields {
-public:
-    Fields& add(std::string_view name, Reply value) {
-        map_.items.push_back(Reply::bulk(Bytes::literal(name)));
-        map_.items.push_back(std::move(value));
-        return *this;
-    }
-    Fields& add(std::string_view name, const Bytes& text) { return add(name, Reply::bulk(text)); }
-    Fields& add(std::string_view name, std::string_view text) {
-        return add(name, Bytes::copy(text));
-    }
-    Fields& add(std::string_view name, std::integral auto number) {
-        return add(name, static_cast<uint64_t>(number) == kNone
-                             ? Reply::nil()
-                             : Reply::number(static_cast<int64_t>(number)));
-    }
-    Fields& add_table(std::string_view name, const Bytes& table) {
-        return add(name, amqp::to_json(amqp::read_table(table)));
-    }
-    Reply take() { return std::move(map_); }
+std::optional<uint64_t> unless_none(uint64_t limit) {
+    return limit == kNone ? std::nullopt : std::optional(limit);
+}
 
-private:
-    Reply map_ = Reply::list(Reply::Kind::Map);
-};
+std::optional<Bytes> unless_empty(const Bytes& name) {
+    return name.empty() ? std::nullopt : std::optional(name);
+}
+
+Bytes json_of_table(const Bytes& table) {
+    return Bytes::copy(amqp::to_json(amqp::read_table(table)));
+}
 
 // Whether the queue would refuse a new message as large as its average waiting message.
 bool is_full(const Queue& queue) {
@@ -57,46 +44,45 @@ bool has_dead_letters(Store& store, const Queue& queue) {
     return !deaths.empty() && deaths.front().queue.view() != Name::of(queue.definition.name).local;
 }
 
-Fields figures_of(Store& store, const Queue& queue) {
+api::QueueRow figures_of(Store& store, const Queue& queue) {
     const State& state = queue.state;
-    Fields fields;
-    fields.add("name", queue.definition.name)
-        .add("ready", state.ready)
-        .add("delayed", state.delayed);
-    fields.add("unacked", state.unacked).add("bytes", state.bytes);
-    fields.add("oldest_ms", oldest_age_ms(store, queue)).add("consumers", state.consumers);
-    fields.add("put", state.put).add("delivered", state.delivered).add("acked", state.acked);
-    fields.add("dead", state.dead).add("dropped", state.dropped).add("unrouted", state.unrouted);
-    fields.add("full", is_full(queue)).add("has_dead_letters", has_dead_letters(store, queue));
-    return fields;
+    return {.name = queue.definition.name,
+            .ready = state.ready,
+            .delayed = state.delayed,
+            .unacked = state.unacked,
+            .bytes = state.bytes,
+            .oldest_ms = oldest_age_ms(store, queue),
+            .consumers = state.consumers,
+            .put = state.put,
+            .delivered = state.delivered,
+            .acked = state.acked,
+            .dead = state.dead,
+            .dropped = state.dropped,
+            .unrouted = state.unrouted,
+            .full = is_full(queue),
+            .has_dead_letters = has_dead_letters(store, queue)};
 }
 
-void add_dead_letters(Fields& fields, const Queue& queue) {
+void add_dead_letters(api::QueueDetails& details, const Queue& queue) {
     const Settings& settings = queue.settings();
     const Name name = Name::of(queue.definition.name);
     const DeadLetters where = settings.dead_letters;
     const bool has_key = where == DeadLetters::ToQueue || where == DeadLetters::ToKey;
     const bool has_exchange = where >= DeadLetters::ToExchange && !settings.dead_exchange.empty();
-    const auto shown = [](bool is_set, Bytes text) {
-        return is_set ? Reply::bulk(std::move(text)) : Reply::nil();
-    };
-    fields.add("dead_letter_queue",
-               where == DeadLetters::Beside
-                   ? Reply::bulk(name.beside(name.of_dead_letters()))
-                   : shown(has_key && !has_exchange, name.beside(settings.dead_key.view())));
-    fields.add("dead_letter_exchange",
-               shown(has_exchange, name.beside(settings.dead_exchange.view())));
+    if (where == DeadLetters::Beside)
+        details.dead_letter_queue = name.beside(name.of_dead_letters());
+    else if (has_key && !has_exchange)
+        details.dead_letter_queue = name.beside(settings.dead_key.view());
+    if (has_exchange) details.dead_letter_exchange = name.beside(settings.dead_exchange.view());
 }
 
-Reply name_or_nil(const Bytes& name) { return name.empty() ? Reply::nil() : Reply::bulk(name); }
-
-void add_policies(Fields& fields, const Queue& queue) {
+void add_policies(api::QueueDetails& details, const Queue& queue) {
     const auto& governed = queue.definition.governed;
     const Applied applied = governed ? governed->applied : Applied();
-    fields.add("consumer_timeout_ms", queue.ack_timeout_ms().value_or(kNone));
-    fields.add("policy", name_or_nil(applied.policy));
-    fields.add("operator_policy", name_or_nil(applied.operator_policy));
-    fields.add_table("effective_policy", applied.definition);
+    details.consumer_timeout_ms = unless_none(queue.ack_timeout_ms().value_or(kNone));
+    details.policy = unless_empty(applied.policy);
+    details.operator_policy = unless_empty(applied.operator_policy);
+    details.effective_policy = json_of_table(applied.definition);
 }
 
 // Returns one page of the records of this kind, which are keyed by name.
@@ -123,21 +109,21 @@ Reply error_reply(const amqp::Fault& fault) {
 }
 
 Reply message_reply(const Store& store, const Message& message, std::string_view receipt) {
-    Fields fields;
-    if (!receipt.empty()) fields.add("receipt", receipt);
-    fields.add("id", message.id).add("body", message.content.body);
-    fields.add("deliveries", message.deliveries).add("priority", message.priority);
-    fields.add("age_ms", std::max<int64_t>(0, store.now() - message.since_ms));
-    fields.add("exchange", message.exchange).add("routing_key", message.routing_key);
     const auto properties = amqp::Properties::read(message.content.properties);
-    fields.add("properties", properties.value_or(amqp::Properties()).to_json());
-    Reply history = Reply::list();
-    for (const Death& death : message.deaths) {
-        Fields one;
-        one.add("queue", death.queue).add("reason", name_of(death.reason));
-        history.items.push_back(one.add("count", death.count).add("time_ms", death.wall_ms).take());
-    }
-    return fields.add("history", std::move(history)).take();
+    api::QueueMessage shown{
+        .id = message.id,
+        .body = message.content.body,
+        .deliveries = message.deliveries,
+        .priority = message.priority,
+        .age_ms = std::max<int64_t>(0, store.now() - message.since_ms),
+        .exchange = message.exchange,
+        .routing_key = message.routing_key,
+        .properties = Bytes::copy(properties.value_or(amqp::Properties()).to_json())};
+    if (!receipt.empty()) shown.receipt = Bytes::copy(receipt);
+    for (const Death& death : message.deaths)
+        shown.history.push_back(
+            {death.queue, Bytes::copy(name_of(death.reason)), death.count, death.wall_ms});
+    return kv::to_reply(std::move(shown));
 }
 
 Checked<Reply> peek(Store& store, const Request& request) {
@@ -156,30 +142,35 @@ Checked<Reply> describe(Store& store, const Request& request) {
     const Queue queue = TRY(any_queue(store, request.step.name));
     const Definition& definition = queue.definition;
     const Settings& settings = queue.settings();
-    Fields fields = figures_of(store, queue);
-    fields.add("lease_ms", settings.lease_ms).add("backoff_ms", settings.backoff_ms);
-    fields.add("backoff_max_ms", settings.backoff_max_ms).add("attempts", settings.attempts);
-    fields.add("max_length", settings.max_length).add("max_bytes", settings.max_bytes);
-    fields.add("overflow", name_of(settings.overflow)).add("max_age_ms", settings.max_age_ms);
-    fields.add("dedup_window_ms", settings.dedup_ms);
-    add_dead_letters(fields, queue);
-    fields.add("durable", (definition.flags & flag::kDurable) != 0);
-    fields.add("auto_delete", (definition.flags & flag::kAutoDelete) != 0);
-    fields.add("exclusive", !definition.owner.empty());
+    api::QueueDetails details{figures_of(store, queue)};
+    details.lease_ms = unless_none(settings.lease_ms);
+    details.backoff_ms = unless_none(settings.backoff_ms);
+    details.backoff_max_ms = unless_none(settings.backoff_max_ms);
+    details.attempts = unless_none(settings.attempts);
+    details.max_length = unless_none(settings.max_length);
+    details.max_bytes = unless_none(settings.max_bytes);
+    details.overflow = Bytes::copy(name_of(settings.overflow));
+    details.max_age_ms = unless_none(settings.max_age_ms);
+    details.dedup_window_ms = unless_none(settings.dedup_ms);
+    add_dead_letters(details, queue);
+    details.durable = (definition.flags & flag::kDurable) != 0;
+    details.auto_delete = (definition.flags & flag::kAutoDelete) != 0;
+    details.exclusive = !definition.owner.empty();
     if (!queue.state.active.empty())
         if (const auto* active = store.find<Consumer>(queue.state.active.str()))
-            fields.add("active_consumer", active->order);
+            details.active_consumer = active->order;
     if (store.head.group != kOwner)
-        fields.add("keyspace", kv::keyspace_name(facet_of(store.head.group)));
-    add_policies(fields.add_table("arguments", definition.arguments), queue);
-    return fields.take();
+        details.keyspace = Bytes::copy(kv::keyspace_name(facet_of(store.head.group)));
+    details.arguments = json_of_table(definition.arguments);
+    add_policies(details, queue);
+    return kv::to_reply(std::move(details));
 }
 
 Checked<Reply> list_queues(Store& store, const Request& request) {
     Reply all = Reply::list();
     for (const kv::Pair& pair : page_of(store, Kind::QueueName, request))
-        all.items.push_back(
-            figures_of(store, store.queue(decoded<Number>(pair.value).value).value()).take());
+        all.items.push_back(kv::to_reply(
+            figures_of(store, store.queue(decoded<Number>(pair.value).value).value())));
     return all;
 }
 
@@ -187,15 +178,15 @@ Checked<Reply> list_exchanges(Store& store, const Request& request) {
     Reply all = Reply::list();
     for (const kv::Pair& pair : page_of(store, Kind::ExchangeName, request)) {
         const Exchange exchange = TRY(find_exchange(store, pair.key.suffix(1))).exchange;
-        Fields fields;
-        fields.add("name", exchange.name).add("type", type_of(exchange));
-        fields.add("bindings", exchange.bindings)
-            .add("durable", (exchange.flags & flag::kDurable) != 0);
-        fields.add("auto_delete", (exchange.flags & flag::kAutoDelete) != 0);
-        fields.add("internal", (exchange.flags & flag::kInternal) != 0);
-        fields.add_table("arguments", exchange.arguments);
-        fields.add("policy", name_or_nil(exchange.applied.value_or(Applied()).policy));
-        all.items.push_back(fields.take());
+        all.items.push_back(kv::to_reply(
+            api::ExchangeRow{.name = exchange.name,
+                             .type = Bytes::copy(type_of(exchange)),
+                             .bindings = exchange.bindings,
+                             .durable = (exchange.flags & flag::kDurable) != 0,
+                             .auto_delete = (exchange.flags & flag::kAutoDelete) != 0,
+                             .internal = (exchange.flags & flag::kInternal) != 0,
+                             .arguments = json_of_table(exchange.arguments),
+                             .policy = unless_empty(exchange.applied.value_or(Applied()).policy)}));
     }
     return all;
 }
@@ -218,12 +209,12 @@ Checked<Reply> list_bindings(Store& store, const Request& request) {
                 store.find<Exchange>(key_of(Kind::Exchange, binding.destination));
             const auto queue = store.queue(binding.destination);
             if (!exchange && !queue) continue;
-            Fields fields;
-            fields.add("destination", exchange ? exchange->name : queue->definition.name);
-            fields.add("kind", std::string_view(exchange ? "exchange" : "queue"));
-            fields.add("pattern", binding.pattern).add_table("arguments", binding.arguments);
-            fields.add("cursor", json::to_base64(key.view().substr(prefix.size())));
-            all.items.push_back(fields.take());
+            all.items.push_back(kv::to_reply(api::BindingRow{
+                .destination = exchange ? exchange->name : queue->definition.name,
+                .kind = Bytes::literal(exchange ? "exchange" : "queue"),
+                .pattern = binding.pattern,
+                .arguments = json_of_table(binding.arguments),
+                .cursor = Bytes::copy(json::to_base64(key.view().substr(prefix.size())))}));
             --wanted;
         }
     }
@@ -237,11 +228,12 @@ Checked<Reply> list_policies(Store& store, const Request& request) {
              key_of_policy(is_operator, request.prefix), request.count.value_or(kListed),
              key_of_policy(is_operator, request.after) + '\0')) {
         const auto policy = decoded<Policy>(value);
-        Fields fields;
-        fields.add("name", key.suffix(2)).add("pattern", policy.pattern);
-        fields.add("apply_to", name_of(policy.target));
-        fields.add("priority", Reply::number(policy.priority));
-        all.items.push_back(fields.add_table("definition", policy.definition).take());
+        all.items.push_back(
+            kv::to_reply(api::PolicyRow{.name = key.suffix(2),
+                                        .pattern = policy.pattern,
+                                        .apply_to = Bytes::copy(name_of(policy.target)),
+                                        .priority = policy.priority,
+                                        .definition = json_of_table(policy.definition)}));
     }
     return all;
 }

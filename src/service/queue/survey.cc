@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "core/catalogue/units.h"
 #include "facet/parse/use.h"
+#include "facet/queue/api.h"
 #include "facet/queue/groups/places.h"
 #include "facet/queue/requests.h"
 #include "service/cluster/access.h"
@@ -19,36 +20,38 @@ constexpr uint64_t kOldBacklogMs = uint64_t{15} * 60 * 1000;
 constexpr size_t kQueuesNamed = 3;  // the most queues that one finding names
 
 struct QueueColumn {
-    std::string_view field;
     uint64_t QueueFigures::* value;
-    std::string_view metric{}, help{};
+    std::string_view metric, help;
 };
 constexpr QueueColumn kQueueColumns[] = {
-    {"ready", &QueueFigures::ready, "ready", "Messages that can be delivered now."},
-    {"delayed", &QueueFigures::delayed, "delayed", "Messages that wait for a delay or back-off."},
-    {"unacked", &QueueFigures::unacked, "unacked", "Messages that are out with a client."},
-    {"bytes", &QueueFigures::bytes, "bytes", "Size of the bodies that are ready or delayed."},
-    {"oldest_ms", &QueueFigures::oldest_ms, "oldest_seconds", "Age of the oldest ready message."},
-    {"consumers", &QueueFigures::consumers, "consumers", "Consumers on the AMQP port."},
-    {"put", &QueueFigures::put, "put_total", "Messages that have arrived."},
-    {"acked", &QueueFigures::acked, "acked_total", "Messages that were acknowledged."},
-    {"dead", &QueueFigures::dead, "dead_total", "Messages that became dead letters."},
-    {"dropped", &QueueFigures::dropped, "dropped_total", "Messages that were dropped."},
-    {"full", &QueueFigures::full},
-    {"has_dead_letters", &QueueFigures::has_dead_letters},
-    {"unrouted", &QueueFigures::unrouted},
+    {&QueueFigures::ready, "ready", "Messages that can be delivered now."},
+    {&QueueFigures::delayed, "delayed", "Messages that wait for a delay or back-off."},
+    {&QueueFigures::unacked, "unacked", "Messages that are out with a client."},
+    {&QueueFigures::bytes, "bytes", "Size of the bodies that are ready or delayed."},
+    {&QueueFigures::oldest_ms, "oldest_seconds", "Age of the oldest ready message."},
+    {&QueueFigures::consumers, "consumers", "Consumers on the AMQP port."},
+    {&QueueFigures::put, "put_total", "Messages that have arrived."},
+    {&QueueFigures::acked, "acked_total", "Messages that were acknowledged."},
+    {&QueueFigures::dead, "dead_total", "Messages that became dead letters."},
+    {&QueueFigures::dropped, "dropped_total", "Messages that were dropped."},
 };
 
-QueueFigures figures_in(const kv::Reply& row) {
-    QueueFigures figures;
-    for (size_t i = 0; i + 1 < row.items.size(); i += 2) {
-        const std::string_view field = row.items[i].text.view();
-        if (field == "name") figures.name = row.items[i + 1].text.str();
-        const auto* column = std::ranges::find(kQueueColumns, field, &QueueColumn::field);
-        if (column != std::end(kQueueColumns))
-            figures.*column->value = static_cast<uint64_t>(row.items[i + 1].integer);
-    }
-    return figures;
+QueueFigures figures_in(const kv::Reply& reply) {
+    const auto row = kv::from_reply<api::QueueRow>(reply);
+    return {.name = row.name.str(),
+            .ready = row.ready,
+            .delayed = row.delayed,
+            .unacked = row.unacked,
+            .bytes = row.bytes,
+            .oldest_ms = static_cast<uint64_t>(row.oldest_ms),
+            .consumers = row.consumers,
+            .put = row.put,
+            .acked = row.acked,
+            .dead = row.dead,
+            .dropped = row.dropped,
+            .full = row.full,
+            .has_dead_letters = row.has_dead_letters,
+            .unrouted = row.unrouted};
 }
 
 // Returns a text such as "queue 'a' (7 messages), queue 'b' (1 message)", longest queue first.
@@ -76,11 +79,9 @@ port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& acces
     while (queues.size() <= kQueuesSurveyedMax) {
         const size_t count =
             std::min<size_t>(queue::kCountMax, kQueuesSurveyedMax + 1 - queues.size());
-        kv::Command command = queue::command_of(
-            queue::Call::List,
-            {Bytes::literal("PREFIX"), Bytes::copy(prefix), Bytes::literal("AFTER"),
-             queues.empty() ? Bytes() : Bytes::copy(queues.back().name), Bytes::literal("COUNT"),
-             Bytes::copy(std::to_string(count))});
+        const api::QueueList list{
+            .prefix = prefix, .after = queues.empty() ? "" : queues.back().name, .count = count};
+        kv::Command command = queue::command_of(queue::Call::List, resp::values_of(list));
         kv::Reply page = CO_TRY(co_await access.ask_facet(command));
         const size_t groups = catalogue::queue_group_count(*access.catalogue());
         for (queue::Group group = 1; group <= groups; ++group) {
@@ -124,10 +125,9 @@ port::Task<Result<std::string>> queue_metrics(ClusterAccess& access, std::string
         labels.push_back("{queue=" + metric_label(one.name) + "} ");
     std::string text;
     for (const QueueColumn& column : kQueueColumns) {
-        if (column.metric.empty()) continue;
         const std::string name = "asterias_queue_" + std::string(column.metric);
         text += metric_header(name, column.help);
-        const bool is_time = column.field.ends_with("_ms");
+        const bool is_time = column.value == &QueueFigures::oldest_ms;
         for (size_t i = 0; i < queues.size(); ++i) {
             const uint64_t value = queues[i].*column.value;
             text.append(name).append(labels[i]);

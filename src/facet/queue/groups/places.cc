@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "core/store/command.h"
-#include "core/store/reply/map.h"
 #include "core/store/slot.h"
+#include "facet/queue/api.h"
 #include "facet/queue/chores.h"
 #include "facet/queue/groups/mail.h"
 #include "facet/queue/routing.h"
@@ -66,10 +66,12 @@ bool is_for_home(Call call) {
 }
 
 void fill_page(kv::Reply& page, kv::Reply of_group) {
-    const auto name_in = [](const kv::Reply& row) { return kv::member_of(row, "name").text; };
+    const auto rows = kv::rows_from_reply<api::QueueRow>(page);
     for (kv::Reply& row : of_group.items) {
-        const auto same = std::ranges::lower_bound(page.items, name_in(row), {}, name_in);
-        if (same != page.items.end() && name_in(*same) == name_in(row)) *same = std::move(row);
+        const Bytes name = kv::from_reply<api::QueueRow>(row).name;
+        const auto same = std::ranges::lower_bound(rows, name, {}, &api::QueueRow::name);
+        if (same != rows.end() && same->name == name)
+            page.items[same - rows.begin()] = std::move(row);
     }
 }
 
