@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "edge/http/limits.def"
+#include "edge/shared/api.h"
 #include "edge/shared/rows.h"
 #include "port/sync.h"
 #include "service/execute/fingerprint.h"
@@ -88,9 +89,7 @@ std::string add_fence(edge::Call& call, std::string_view header) {
     if (blank == header.npos) return "ERR Asterias-Fence takes a lock, a blank and a token";
     if (has_command(call, [](auto& spec) { return !edge::takes_fence(spec); }))
         return std::string(edge::kTakesNoFence);
-    call.fence.push_back(Bytes::literal("ASTERIAS.FENCE"));
-    call.fence.push_back(Bytes::copy(header.substr(0, blank)));
-    call.fence.push_back(Bytes::copy(header.substr(blank + 1)));
+    call.fence = api::AsteriasFence{header.substr(0, blank), header.substr(blank + 1)};
     return "";
 }
 

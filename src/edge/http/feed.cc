@@ -4,6 +4,7 @@
 #include "edge/http/calls.h"
 #include "edge/http/events.h"
 #include "edge/http/limits.def"
+#include "edge/shared/api.h"
 #include "facet/rights/check.h"
 
 namespace asterias::edge_http {
@@ -16,9 +17,9 @@ constexpr std::string_view kTooSlow =
     "SLOW this client has read nothing for 10 s while changes were waiting (feed-stall-max); "
     "connect again with the last cursor";
 
-// The cursor is the last member of an event.
 std::string change_text(const kv::Reply& event) {
-    return "id: " + event.items.back().text.str() + "\n" + event_text("change", json_of(event));
+    const Bytes cursor = kv::from_reply<api::FeedEvent>(event).cursor;
+    return "id: " + cursor.str() + "\n" + event_text("change", json_of(event));
 }
 
 Bytes error_event(std::string_view why) {
@@ -212,43 +213,39 @@ private:
 };
 
 // Builds the ASTERIAS.FEED command, or returns an error message.
-std::expected<resp::Request, std::string> feed_command(Request& request, bool streams) {
-    resp::Request words;
-    words.push_back(Bytes::literal("ASTERIAS.FEED"));
-    const auto add = [&words](std::string_view literal, std::string_view value) {
-        words.push_back(Bytes::literal(literal));
-        words.push_back(Bytes::copy(value));
-    };
+std::expected<api::AsteriasFeed, std::string> feed_command(Request& request, bool streams) {
     auto& query = request.query;
-    for (const char* name : {"key", "prefix", "keyspace"})
-        if (query.contains(name)) add(name, query[name]);
-    if (words.size() != 3)
+    if (query.count("key") + query.count("prefix") + query.count("keyspace") != 1)
         return std::unexpected("ERR give one of key, prefix and keyspace; prefix= means all keys");
-    add("CURSOR", request.header("last-event-id").value_or(query["cursor"]));
-    if (!query["limit"].empty()) add("COUNT", query["limit"]);
+    const char* by = query.contains("key")      ? "key"
+                     : query.contains("prefix") ? "prefix"
+                                                : "keyspace";
+    api::AsteriasFeed command{by, query[by]};
+    command.cursor = request.header("last-event-id").value_or(query["cursor"]);
+    if (!query["limit"].empty()) command.count = query["limit"];
     const auto wait = query["wait"].empty() ? 0 : http::number_of(query["wait"]);
     if (!wait || *wait > kFeedWaitSecondsMax)
         return std::unexpected(
             "ERR wait takes whole seconds from 0 to 3600 (feed-wait-max), not '" + query["wait"] +
             "'");
-    if (*wait > 0 && !streams) add("BLOCK", std::to_string(*wait * 1000));
-    return words;
+    if (*wait > 0 && !streams) command.block = *wait * 1000;
+    return command;
 }
 
-// `page` has the members cursor, history and events.
-Response stream_behind(const kv::Reply& page, edge::Gateway& gateway, Request& request,
-                       resp::Request asked) {
-    const std::string began = asked[4].str();
+Response stream_behind(const api::FeedPage& page, edge::Gateway& gateway, Request& request,
+                       const api::AsteriasFeed& command) {
+    const std::string began = command.cursor->bytes.str();
+    resp::Request asked = command;
     using enum feed::Filter::Kind;
     auto& query = request.query;
     const bool is_key = query.contains("key");
     const edge::FeedRequest rest{
         {{is_key ? Key : Prefix, Bytes::copy(query[is_key ? "key" : "prefix"])}, query["keyspace"]},
         static_cast<uint16_t>(http::number_of(query["db"]).value_or(0)),
-        page.items[1].text.str()};
-    const std::vector<kv::Reply>& events = page.items[5].items;
+        page.cursor.str()};
+    const std::vector<kv::Reply>& events = page.events.items;
     const std::string& cursor = events.empty() ? rest.cursor : began;
-    const auto ready = json::Object().add("history", page.items[3].integer != 0);
+    const auto ready = json::Object().add("history", page.history);
     std::string first = "retry: 1000\n" + (cursor.empty() ? "" : "id: " + cursor + "\n") +
                         event_text("ready", ready.text());
     for (const kv::Reply& event : events)
@@ -275,18 +272,18 @@ port::Task<Response> serve_feed(Calls& calls, Request& request) {
         co_return std::move(*refusal);
     const bool streams =
         http::lower(request.header("accept").value_or("")).contains("text/event-stream");
-    auto words = feed_command(request, streams);
-    if (!words) co_return problem(400, words.error());
+    const auto command = feed_command(request, streams);
+    if (!command) co_return problem(400, command.error());
     edge::Call call;
-    call.commands.push_back(edge::compacted(*words));
+    call.commands.push_back(*command);
     const edge::Answer answer = co_await calls.run(request, std::move(call));
     if (answer.failed()) co_return response_of(answer);
-    const kv::Reply& page = answer.reply;
-    if (streams) co_return stream_behind(page, calls.gateway(), request, std::move(*words));
-    const std::string events = json_of(page.items[5]);
+    const auto page = kv::from_reply<api::FeedPage>(answer.reply);
+    if (streams) co_return stream_behind(page, calls.gateway(), request, *command);
+    const std::string events = json_of(page.events);
     co_return json_response(json::Object()
-                                .add("cursor", page.items[1].text.view())
-                                .add("history", page.items[3].integer != 0)
+                                .add("cursor", page.cursor.view())
+                                .add("history", page.history)
                                 .add("events", json::Raw{events})
                                 .text());
 }

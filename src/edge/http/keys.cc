@@ -10,6 +10,7 @@
 
 #include "edge/http/calls.h"
 #include "edge/http/limits.def"
+#include "edge/shared/api.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_http {
@@ -24,11 +25,9 @@ constexpr std::string_view kNoConditions =
     "the key at the same time, so it takes no If-Match, and no If-None-Match for a write. Keep "
     "such keys in a keyspace of the mode cp";
 
-edge::Call call_of(std::string_view literal, std::initializer_list<std::string_view> words) {
+edge::Call call_of(resp::Request command) {
     edge::Call call;
-    call.commands.emplace_back().push_back(Bytes::literal(literal));
-    for (const std::string_view word : words)
-        call.commands[0].push_back(Bytes::copy(word));
+    call.commands.push_back(std::move(command));
     return call;
 }
 
@@ -124,15 +123,16 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
     if (refusal) co_return std::move(*refusal);
     if (put && request.header("content-range"))
         co_return problem(400, "ERR PUT replaces the whole value; to change a part, use SETRANGE");
-    edge::Call call = call_of(put ? "SET" : deletes ? "DEL" : "GET", {*key});
-    call.wants_version = true;
-    if (put) call.commands[0].push_back(std::exchange(request.body, {}));
+    api::Option lifetime;
     if (const auto ttl = request.query.find("ttl"); ttl != request.query.end()) {
         if (http::number_of(ttl->second).value_or(0) == 0)
             co_return problem(400, "ERR ttl takes whole seconds from 1, not '" + ttl->second + "'");
-        call.commands[0].push_back(Bytes::literal("EX"));
-        call.commands[0].push_back(Bytes::copy(ttl->second));
+        lifetime = ttl->second;
     }
+    edge::Call call = put       ? call_of(api::Set{*key, std::exchange(request.body, {}), lifetime})
+                      : deletes ? call_of(api::Del{*key})
+                                : call_of(api::Get{*key});
+    call.wants_version = true;
     const bool has_condition =
         request.header("if-match") || (request.changes() && request.header("if-none-match"));
     if (has_condition && calls.gateway().is_of_ap(*key)) co_return problem(422, kNoConditions);
@@ -171,13 +171,10 @@ port::Task<Response> list_keys(Calls& calls, Request& request) {
     json::Array keys;
     uint64_t found = 0;
     for (int i = 0; i < kScansOfPage && found < limit && keys.text().size() < kPageBytesGoal; ++i) {
-        edge::Call call =
-            call_of("SCAN", {cursor, "MATCH", pattern, "COUNT", std::to_string(limit - found)});
+        api::Scan scan{.cursor = cursor, .match = pattern, .count = limit - found};
+        if (!query["type"].empty()) scan.type = query["type"];
+        edge::Call call = call_of(scan);
         call.keeps_cursor = i == 0;  // so that the client can ask for this page again
-        if (!query["type"].empty()) {
-            call.commands[0].push_back(Bytes::literal("TYPE"));
-            call.commands[0].push_back(Bytes::copy(query["type"]));
-        }
         const edge::Answer answer = co_await calls.run(request, std::move(call));
         if (answer.failed()) co_return response_of(answer);
         for (const kv::Reply& key : answer.reply.items[1].items)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/store/fence.h"
+#include "edge/shared/api.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/gateway.h"
@@ -15,12 +16,6 @@ namespace {
 constexpr std::string_view kEnded =
     "UNKNOWN the command may or may not take effect: CLIENT KILL or a change of its user ended it, "
     "or the node is stopping";
-
-resp::Request request_of(std::string_view literal) {
-    resp::Request request;
-    request.push_back(Bytes::literal(literal));
-    return request;
-}
 
 // The words with which the Redis port refuses a request above `bytes_max`.
 const char* too_large(const resp::Request& request, size_t bytes_max) {
@@ -82,7 +77,8 @@ void Caller::take_turn(bool share_kept) {
         if (error) return refuse(*error);
     }
     if (call_.transaction && !queue_all()) return;
-    resp::Request request = call_.transaction ? request_of("EXEC") : std::move(call_.commands[0]);
+    resp::Request request =
+        call_.transaction ? resp::Request(api::Exec{}) : std::move(call_.commands[0]);
     if (const auto error = check(spec_, request)) return refuse(*error);
     if (gateway.pause.holds(acting_row(spec_, request), queue_.commands) &&
         gateway.command_budget.refuses()) {
@@ -109,8 +105,8 @@ std::optional<std::string> Caller::check(const resp::CommandSpec& spec,
 bool Caller::queue_all() {
     const resp::CommandSpec& multi = resp::command_spec(resp::CommandId::Multi);
     gateway.metrics.commands.add();
-    gateway.monitors.show(*this, multi, request_of("MULTI"));
-    notes.begin(multi, request_of("MULTI"));
+    gateway.monitors.show(*this, multi, api::Multi{});
+    notes.begin(multi, api::Multi{});
     notes.end(false);
     for (size_t i = 0; i < call_.commands.size(); ++i) {
         const resp::Request& request = call_.commands[i];
@@ -133,7 +129,7 @@ bool Caller::queue_all() {
 
 // Records what the Redis port records for the EXEC of a transaction with a refused command.
 void Caller::record_discarded() {
-    const resp::Request exec = request_of("EXEC");
+    const resp::Request exec = api::Exec{};
     gateway.metrics.commands.add();
     if (gateway.monitors.any())
         gateway.monitors.show(shown_exec(*this, queue_.commands, exec).itself);

@@ -1,4 +1,5 @@
 // Implements the command ASTERIAS.APPLY.
+#include "edge/shared/api.h"
 #include "edge/shared/bulk/commands.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/limits.def"
@@ -6,13 +7,6 @@
 
 namespace asterias::edge {
 namespace {
-
-resp::Request staged_request(std::initializer_list<Bytes> words) {
-    resp::Request request;
-    for (const Bytes& word : words)
-        request.push_back(word);
-    return request;
-}
 
 bool may_be_staged(const resp::Request& request, std::string_view prefix) {
     const auto resolved = resp::resolve_command(request);
@@ -51,7 +45,7 @@ public:
 
     void begin() override {
         Call call;
-        call.commands.push_back(staged_request({Bytes::literal("GET"), key_}));
+        call.commands.push_back(api::Get{key_});
         run(std::move(call), [this](Answer found) { apply(std::move(found.reply)); });
     }
     bool take(kv::Reply&, const execute::Listing*) override { return true; }
@@ -81,10 +75,8 @@ private:
         if (count == 0) return finish(kv::Reply::number(0));
         Call call;
         call.transaction = true;
-        call.commands.push_back(
-            staged_request({Bytes::literal("ASTERIAS.EXPECT"), key_, stored.text}));
-        call.commands.push_back(
-            staged_request({Bytes::literal("SET"), key_, Bytes(), Bytes::literal("KEEPTTL")}));
+        call.commands.push_back(api::AsteriasExpect{key_, stored.text});
+        call.commands.push_back(api::Set{.key = key_, .value = Bytes(), .keep_ttl = true});
         std::ranges::move(*commands, std::back_inserter(call.commands));
         run(std::move(call), [this, count](Answer done) {
             finish(done.failed() ? std::move(done.reply) : kv::Reply::number(count));

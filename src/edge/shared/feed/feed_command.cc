@@ -1,5 +1,6 @@
 #include "edge/shared/feed/feed_command.h"
 
+#include "edge/shared/api.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/limits.def"
 
@@ -139,11 +140,8 @@ kv::Reply PageReader::page() {
     while (reader_->has_next() && events.items.size() < count_ && bytes < kFeedPageBytesGoal)
         bytes += events.items.emplace_back(gateway_.readers.take_event(*reader_)).content_bytes();
     const std::string cursor = gateway_.readers.cursor_of(*reader_);
-    kv::Reply reply = list_of({bulk_of("cursor"), bulk_of(cursor), bulk_of("history"),
-                               kv::Reply::number(reader_->has_history()), bulk_of("events")},
-                              kv::Reply::Kind::Map);
-    reply.items.push_back(std::move(events));
-    return reply;
+    return kv::to_reply(
+        api::FeedPage{Bytes::copy(cursor), reader_->has_history(), std::move(events)});
 }
 
 // Runs ASTERIAS.FEED on the client's shard.

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "core/store/evaluation.h"
+#include "edge/shared/api.h"
 #include "edge/shared/feed/pages.h"
 #include "edge/shared/gateway.h"
 
@@ -75,26 +76,20 @@ std::string Readers::cursor_of(const feed::Reader& reader) const {
 
 kv::Reply Readers::take_event(feed::Reader& reader) const {
     auto [part, event] = reader.next();
-    kv::Reply map = kv::Reply::list(kv::Reply::Kind::Map);
-    const auto add = [&map](std::string_view name, kv::Reply value) {
-        map.items.push_back(kv::Reply::bulk(Bytes::literal(name)));
-        map.items.push_back(std::move(value));
-    };
-    add("event", kv::Reply::bulk(Bytes::literal(word_of(event.change))));
-    if (event.names_key()) add("key", kv::Reply::bulk(std::move(event.key)));
-    add("cause", kv::Reply::bulk(std::move(event.cause)));
-    if (event.change == feed::Change::Put)
-        add("type", kv::Reply::bulk(Bytes::literal(kv::name_of(event.type))));
-    if (event.value) add("value", kv::Reply::bulk(std::move(*event.value)));
-    if (event.expiry_ms) add("expires_at_ms", kv::Reply::number(event.expiry_ms));
+    api::FeedEvent shown{.event = Bytes::literal(word_of(event.change))};
+    if (event.names_key()) shown.key = std::move(event.key);
+    shown.cause = std::move(event.cause);
+    if (event.change == feed::Change::Put) shown.type = Bytes::literal(kv::name_of(event.type));
+    if (event.value) shown.value = std::move(*event.value);
+    if (event.expiry_ms) shown.expires_at_ms = event.expiry_ms;
     // Each partition reports its own flush, and another one may have reported later writes by then.
     if (!event.names_key() && !part.slots.is_all())
-        add("slots", list_of({count_of(part.slots.first), count_of(part.slots.end - 1)}));
-    add("keyspace", bulk_of(gateway_.about.feed->layout().name_of(part.id)));
+        shown.slots = std::vector<int64_t>{part.slots.first, part.slots.end - 1};
+    shown.keyspace = Bytes::copy(gateway_.about.feed->layout().name_of(part.id));
     const LogIndex entry(part.entries_before + event.at.entry.value);
-    add("revision", bulk_of(std::to_string(kv::revision_of(entry, event.command).value)));
-    add("cursor", bulk_of(cursor_of(reader)));
-    return map;
+    shown.revision = Bytes::copy(std::to_string(kv::revision_of(entry, event.command).value));
+    shown.cursor = Bytes::copy(cursor_of(reader));
+    return kv::to_reply(std::move(shown));
 }
 
 std::string_view Readers::error_of(feed::Gap gap) {
