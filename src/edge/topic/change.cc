@@ -1,5 +1,6 @@
 // TOPIC.CREATE, ALTER, DELETE, TRIM, RESET and FORGET.
 #include "base/text.h"
+#include "edge/shared/api.h"
 #include "edge/shared/gateway.h"
 #include "edge/topic/routes.h"
 #include "edge/topic/steps.h"
@@ -55,13 +56,11 @@ void TopicChange::begin() {
 // reply. ASTERIAS.FEED checks the user's rights.
 void TopicChange::create_from_keyspace() {
     Call call{.peer = client_.peer(), .door = client_.door_name(), .user = client_.user};
-    resp::Request& words = call.commands.emplace_back();
-    words.push_back(Bytes::literal("ASTERIAS.FEED"));
-    words.push_back(Bytes::literal("KEYSPACE"));
-    words.push_back(Bytes::copy(request_.keyspace));
-    const auto take = then([this](const kv::Reply& page) {
-        if (page.kind == kv::Reply::Kind::Error) return finish(page);
-        if (page.items.at(3).integer != 0) return create(page.items.at(1).text.str());
+    call.commands.push_back(api::feed_of_keyspace(request_.keyspace));
+    const auto take = then([this](const kv::Reply& reply) {
+        if (reply.kind == kv::Reply::Kind::Error) return finish(reply);
+        const auto page = kv::from_reply<api::FeedPage>(reply);
+        if (page.history) return create(page.cursor.str());
         const std::string name = without_controls(request_.keyspace);
         refuse("ERR the keyspace " + name +
                " keeps no history, so its topic would miss changes. Run asterias keyspace set " +

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "edge/shared/gateway.h"
 #include "edge/topic/steps.h"
+#include "facet/topic_commands/api.h"
 
 namespace asterias::edge {
 namespace {
@@ -12,25 +13,27 @@ constexpr size_t kPartitionsFetchedMost = 16;
 constexpr size_t kReadBytesGoal = 1024 * 1024, kRecordBytesGuess = 16 * 1024;
 constexpr int kEmptyTriesMost = 16;  // attempts that only skip aborted or compacted records
 
-kv::Reply bulk_or_nil(const std::optional<Bytes>& bytes) {
-    return bytes ? kv::Reply::bulk(bytes->compact()) : kv::Reply::nil();
+std::optional<Bytes> compact_copy(const std::optional<Bytes>& bytes) {
+    return bytes.transform(&Bytes::compact);
 }
 
 kv::Reply reply_of_record(int32_t partition, const records::Record& record) {
-    kv::Reply headers = kv::Reply::list(kv::Reply::Kind::Pairs);
+    api::TopicRecord shown{.partition = partition,
+                           .offset = record.offset,
+                           .time_ms = record.timestamp,
+                           .key = compact_copy(record.key),
+                           .value = compact_copy(record.value)};
     for (const records::Header& header : record.headers) {
-        headers.items.push_back(bulk_or_nil(header.name));
-        headers.items.push_back(bulk_or_nil(header.value));
+        shown.headers.push_back(compact_copy(header.name));
+        shown.headers.push_back(compact_copy(header.value));
     }
-    return Fields()
-        .add("partition", partition)
-        .add("offset", record.offset)
-        .add("time_ms", record.timestamp)
-        .add("key", bulk_or_nil(record.key))
-        .add("value", bulk_or_nil(record.value))
-        .add("headers", std::move(headers))
-        .take();
+    return kv::to_reply(std::move(shown));
 }
+
+struct PlacedRecord {
+    std::pair<int32_t, int64_t> place;  // the partition and the offset
+    kv::Reply reply;
+};
 
 class TopicRead final : public TopicSteps, private Blocked, private Waiter {
 public:
@@ -77,7 +80,7 @@ private:
     int empty_tries_ = 0;
     std::optional<kv::Reply> error_;  // the reply after CLIENT UNBLOCK
     Cursor committed_, cursor_;       // cursor_ is empty before the first attempt
-    kv::Reply records_ = kv::Reply::list();
+    std::vector<PlacedRecord> records_;
     size_t reply_bytes_ = 0;
     Timer timer_;
 };
@@ -225,7 +228,7 @@ void TopicRead::fetch(const Positions& positions) {
                       for (size_t i = 0; i < shares.size() && reply_bytes_ < kReadBytesGoal; ++i)
                           if (const auto taken = collect(shares[i], all[i]); !taken)
                               return refuse(taken.error().context);
-                      records_.items.empty() ? rest(cursor_ != before) : answer();
+                      records_.empty() ? rest(cursor_ != before) : answer();
                   }));
 }
 
@@ -241,8 +244,9 @@ Result<> TopicRead::collect(const Share& share, const topic::Fetched::Item& fetc
                     "ERR a stored batch cannot be read: " + consumed.error().context);
     for (const records::Record& record : consumed->records) {
         if (reply_bytes_ >= kReadBytesGoal) return {};
-        reply_bytes_ +=
-            records_.items.emplace_back(reply_of_record(share.partition, record)).content_bytes();
+        records_.push_back(
+            {{share.partition, record.offset}, reply_of_record(share.partition, record)});
+        reply_bytes_ += records_.back().reply.content_bytes();
         offset = record.offset + 1;
     }
     offset = consumed->next;
@@ -261,21 +265,18 @@ void TopicRead::rest(bool has_advanced) {
 
 void TopicRead::answer() {
     is_resting_ = false;
-    if (error_ && records_.items.empty()) return finish(std::move(*error_));
-    std::ranges::sort(records_.items, {}, [](const kv::Reply& record) {
-        return std::pair(record.items[1].integer, record.items[3].integer);
-    });
+    if (error_ && records_.empty()) return finish(std::move(*error_));
+    std::ranges::sort(records_, {}, &PlacedRecord::place);
     Cursor committed;
     for (const auto& [partition, offset] : cursor_)
         committed[partition] =
             committed_.try_emplace(partition, topic_commands::kNoOffset).first->second;
-    finish(Fields()
-               .add("cursor", bulk_of(topic_commands::text_of(cursor_)))
-               .add("committed", request_.group.empty()
-                                     ? kv::Reply::nil()
-                                     : bulk_of(topic_commands::text_of(committed)))
-               .add("records", std::move(records_))
-               .take());
+    api::TopicPage<kv::Reply> page{.cursor = topic_commands::text_of(cursor_)};
+    if (!request_.group.empty()) page.committed = topic_commands::text_of(committed);
+    page.records.reserve(records_.size());
+    for (PlacedRecord& record : std::exchange(records_, {}))
+        page.records.push_back(std::move(record.reply));
+    finish(kv::to_reply(std::move(page)));
 }
 
 }  // namespace

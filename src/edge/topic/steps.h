@@ -2,14 +2,11 @@
 // command first reads its topic from the leader of the topic list. Threading: one shard.
 #pragma once
 
-#include "core/store/reply/map.h"
 #include "edge/shared/client.h"
 #include "edge/topic/topics.h"
 #include "facet/topic_commands/requests.h"
 
 namespace asterias::edge {
-
-using kv::Fields;
 
 class TopicSteps : public Steps {
 public:

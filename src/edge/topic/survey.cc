@@ -3,27 +3,23 @@
 #include "edge/topic/limits.def"
 #include "edge/topic/steps.h"
 #include "facet/consumer/calls.h"
+#include "facet/topic_commands/api.h"
 
 namespace asterias::edge {
 namespace {
 
 constexpr size_t kSurveyedTogetherMost = 8192;  // partitions in one step
 
-Fields figures_of(const topic::Topic& topic, std::span<const topic::Position> partitions) {
-    int64_t records = 0, bytes = 0, appended = 0;
+api::TopicRow figures_of(const topic::Topic& topic, std::span<const topic::Position> partitions) {
+    api::TopicRow row{.name = topic.name, .partitions = topic.partitions};
     for (const topic::Position& at : partitions) {
         if (at.refusal != topic::Refusal::None) continue;
-        records += at.count(at.start, at.end);
-        bytes += static_cast<int64_t>(at.bytes);
-        appended += at.count(0, at.end);
+        row.records += at.count(at.start, at.end);
+        row.bytes += static_cast<int64_t>(at.bytes);
+        row.appended += at.count(0, at.end);
     }
-    return Fields()
-        .add("name", bulk_of(topic.name))
-        .add("partitions", topic.partitions)
-        .add("records", records)
-        .add("bytes", bytes)
-        .add("appended", appended)
-        .add("keyspace", topic.source.empty() ? kv::Reply::nil() : bulk_of(topic.source));
+    if (!topic.source.empty()) row.keyspace = topic.source;
+    return row;
 }
 
 class TopicSurvey final : public TopicSteps {
@@ -92,7 +88,7 @@ void TopicSurvey::add_topics() {
                      for (std::span rest = found; !rest.empty();) {
                          const topic::Topic& one = *listed_[rows_.items.size()];
                          const auto count = static_cast<size_t>(one.partitions);
-                         rows_.items.push_back(figures_of(one, rest.first(count)).take());
+                         rows_.items.push_back(kv::to_reply(figures_of(one, rest.first(count))));
                          rest = rest.subspan(count);
                      }
                      add_topics();
@@ -100,31 +96,29 @@ void TopicSurvey::add_topics() {
 }
 
 void TopicSurvey::describe() {
-    kv::Reply settings = kv::Reply::list(kv::Reply::Kind::Map);
+    std::vector<topic::Position> all;
+    all.reserve(positions_.size());
+    for (const auto& [partition, at] : positions_)
+        all.push_back(at);
+    api::TopicDetails details{figures_of(*topic_, all)};
     const topic::Settings in_effect = topic_->settings_in_effect();
     for (const topic::SettingRow& row : topic::setting_rows()) {
         if (row.rank != topic::SettingRow::Rank::Main && !topic::given_value(in_effect, row.name))
             continue;
-        settings.items.push_back(bulk_of(row.name));
-        settings.items.push_back(bulk_of(topic::value_of(in_effect, row.name)));
+        details.settings.emplace_back(Bytes::copy(row.name));
+        details.settings.emplace_back(Bytes::copy(topic::value_of(in_effect, row.name)));
     }
-    std::vector<topic::Position> all;
     for (const auto& [partition, at] : positions_) {
-        all.push_back(at);
-        const NodeId leader = topics_.leader_of(topic_->group_of(partition));
-        rows_.items.push_back(Fields()
-                                  .add("partition", partition)
-                                  .add("leader", leader ? count_of(leader.value) : kv::Reply::nil())
-                                  .add("first", at.start)
-                                  .add("stable", at.stable)
-                                  .add("end", at.end)
-                                  .add("bytes", count_of(at.bytes))
-                                  .take());
+        api::TopicLog log{.partition = partition,
+                          .first = at.start,
+                          .stable = at.stable,
+                          .end = at.end,
+                          .bytes = at.bytes};
+        if (const NodeId leader = topics_.leader_of(topic_->group_of(partition)))
+            log.leader = leader.value;
+        details.logs.push_back(log);
     }
-    finish(figures_of(*topic_, all)
-               .add("settings", std::move(settings))
-               .add("logs", std::move(rows_))
-               .take());
+    finish(kv::to_reply(std::move(details)));
 }
 
 void TopicSurvey::list_groups(const std::string& after) {
@@ -165,28 +159,19 @@ void TopicSurvey::add_groups() {
 
 // The lag omits partitions without an offset, because the group may start at either end of them.
 kv::Reply TopicSurvey::row_of(const consumer::GroupView& group, const Cursor& offsets) const {
-    kv::Reply rows = kv::Reply::list();
-    int64_t lag = 0, missed = 0;
+    api::TopicGroupRow row{
+        .name = group.name,
+        .state = std::string(consumer::kPhaseNames[std::to_underlying(group.phase)]),
+        .members = group.member_count};
     for (const auto& [partition, offset] : offsets) {
         const topic::Position& at = positions_.at(partition);
         const int64_t behind = at.count(std::max(offset, at.start), at.end);
-        lag += behind;
-        missed += at.count(offset, at.start);
-        rows.items.push_back(Fields()
-                                 .add("partition", partition)
-                                 .add("offset", offset)
-                                 .add("end", at.end)
-                                 .add("lag", behind)
-                                 .take());
+        row.lag += behind;
+        row.missed += at.count(offset, at.start);
+        row.offsets.push_back(
+            {.partition = partition, .offset = offset, .end = at.end, .lag = behind});
     }
-    return Fields()
-        .add("name", bulk_of(group.name))
-        .add("state", bulk_of(consumer::kPhaseNames[std::to_underlying(group.phase)]))
-        .add("members", count_of(group.member_count))
-        .add("lag", lag)
-        .add("missed", missed)
-        .add("offsets", std::move(rows))
-        .take();
+    return kv::to_reply(std::move(row));
 }
 
 }  // namespace

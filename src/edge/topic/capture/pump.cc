@@ -1,14 +1,11 @@
 #include "edge/topic/capture/pump.h"
 
 #include "base/text.h"
-#include "core/store/reply/map.h"
 #include "edge/shared/feed/pages.h"
 #include "facet/topic_commands/cursor.h"
 
 namespace asterias::edge_capture {
 namespace {
-
-using kv::member_of;
 
 constexpr Duration kGapRemembered = seconds(3600);
 constexpr size_t kPageBytesGoal = 1024 * 1024, kRecordOverhead = 32;
@@ -59,13 +56,13 @@ void Pump::start() {
 
 // After a failure the read does not block, so that the pump notices a recovery at once.
 void Pump::read() {
-    std::vector<std::string> options{"CURSOR", cursor_};
-    if (!trouble_.exists()) options.insert(options.end(), {"BLOCK", "10000"});
-    ask_feed(options, [this](const kv::Reply& page) { take_page(page); });
+    api::AsteriasFeed command = api::feed_of_keyspace(topic_.source);
+    command.cursor = cursor_;
+    if (!trouble_.exists()) command.block = Duration(seconds(10));
+    ask_feed(command, [this](const kv::Reply& page) { take_page(page); });
 }
 
-void Pump::ask_feed(const std::vector<std::string>& options,
-                    std::function<void(const kv::Reply&)> then) {
+void Pump::ask_feed(const api::AsteriasFeed& command, std::function<void(const kv::Reply&)> then) {
     const edge::Guard* guard = gateway_.options.guard;
     const edge::DirectoryPtr users = guard ? guard->directory() : nullptr;
     const auto owner = users ? users->by_name(topic_.owner) : edge::User{topic_.owner};
@@ -73,12 +70,7 @@ void Pump::ask_feed(const std::vector<std::string>& options,
         return pause("NOPERM the user '" + topic_.owner +
                      "', who has created the topic, was removed or turned off");
     edge::Call call{.door = "capture", .user = *owner};
-    resp::Request& words = call.commands.emplace_back();
-    words.push_back(Bytes::literal("ASTERIAS.FEED"));
-    words.push_back(Bytes::literal("KEYSPACE"));
-    words.push_back(Bytes::copy(topic_.source));
-    for (const std::string& option : options)
-        words.push_back(Bytes::copy(option));
+    call.commands.push_back(command);
     give_up_ = gateway_.run(std::move(call), [&shard = gateway_.shard, self = anchor_.weak(),
                                               then](edge::Answer answer) {
         shard.post([self, then, reply = std::move(answer.reply)] {
@@ -88,17 +80,17 @@ void Pump::ask_feed(const std::vector<std::string>& options,
 }
 
 // The change feed's cursor advances even without events. Store it before it expires.
-void Pump::take_page(const kv::Reply& page) {
-    if (const auto reason = edge::reason_of_gap(page)) return report_gap(*reason);
-    if (page.kind == kv::Reply::Kind::Error) return pause(page.text.view());
+void Pump::take_page(const kv::Reply& reply) {
+    if (const auto reason = edge::reason_of_gap(reply)) return report_gap(*reason);
+    if (reply.kind == kv::Reply::Kind::Error) return pause(reply.text.view());
+    const auto page = kv::from_reply<api::FeedPage>(reply);
     Records all;
-    std::string next = member_of(page, "cursor").text.str();
-    for (size_t bytes = 0; const kv::Reply& event : member_of(page, "events").items) {
-        const kv::Reply& key = member_of(event, "key");
-        bytes += add(all, key.kind == kv::Reply::Kind::Nil ? std::nullopt : std::optional(key.text),
-                     edge::json_of_event(event));
+    std::string next = page.cursor.str();
+    for (size_t bytes = 0; const kv::Reply& item : page.events.items) {
+        const auto event = kv::from_reply<api::FeedEvent>(item);
+        bytes += add(all, event.key, edge::json_of_event(item));
         if (bytes < kPageBytesGoal) continue;
-        next = member_of(event, "cursor").text.str();
+        next = event.cursor.str();
         break;
     }
     if (!all.empty() || next != cursor_) return append(all, next);
@@ -107,11 +99,11 @@ void Pump::take_page(const kv::Reply& page) {
 }
 
 void Pump::report_gap(const std::string& reason) {
-    ask_feed({}, [this, reason](const kv::Reply& fresh) {
+    ask_feed(api::feed_of_keyspace(topic_.source), [this, reason](const kv::Reply& fresh) {
         if (fresh.kind == kv::Reply::Kind::Error) return pause(fresh.text.view());
         Records all;
         add(all, std::nullopt, edge::json_of_gap(reason));
-        append(all, member_of(fresh, "cursor").text.str(), [this, reason] {
+        append(all, kv::from_reply<api::FeedPage>(fresh).cursor.str(), [this, reason] {
             gap_ = {reason, gateway_.now()};
             gateway_.log.warn("the topic " + topic_.name + " has missed changes: " + reason);
         });

@@ -5,6 +5,7 @@
 // Threading: one shard. It may be destroyed at any time before its gateway.
 #pragma once
 
+#include "edge/shared/api.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
 #include "edge/topic/topics.h"
@@ -31,9 +32,8 @@ private:
     void start();
     void read();
     // Runs ASTERIAS.FEED as the topic's owner. `then` is never called inside this call.
-    void ask_feed(const std::vector<std::string>& options,
-                  std::function<void(const kv::Reply&)> then);
-    void take_page(const kv::Reply& page);
+    void ask_feed(const api::AsteriasFeed& command, std::function<void(const kv::Reply&)> then);
+    void take_page(const kv::Reply& reply);
     void report_gap(const std::string& reason);
     // Adds a record, to every partition if there is no key. Returns the number of bytes added.
     size_t add(Records& to, const std::optional<Bytes>& key, const std::string& event) const;
