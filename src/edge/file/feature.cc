@@ -9,30 +9,29 @@
 #include "edge/file/upload.h"
 #include "edge/shared/gateway.h"
 #include "facet/file/versions.h"
+#include "facet/file_commands/api.h"
 #include "facet/file_commands/requests.h"
 
 namespace asterias::edge {
 namespace {
 
-using kv::Fields;
-
 constexpr const char* kMediaTypeHeader = "content-type";
 
-Fields fields_of(const std::string& bucket, const file::Entry& entry) {
-    return Fields()
-        .add("path", bulk_of(bucket + "/" + entry.key))
-        .add("bytes", count_of(entry.bytes))
-        .add("modified_ms", entry.modified_ms)
-        .add("etag", bulk_of(entry.etag))
-        .add("version", bulk_of(std::to_string(entry.version)));
+api::FileRow file_row(const std::string& bucket, const file::Entry& entry) {
+    return {.path = bucket + "/" + entry.key,
+            .bytes = entry.bytes,
+            .modified_ms = entry.modified_ms,
+            .etag = entry.etag,
+            .version = std::to_string(entry.version)};
 }
 
-template <typename Items, typename Make>
-kv::Reply rows_of(const Items& items, Make make) {
-    kv::Reply rows = kv::Reply::list();
-    for (const auto& item : items)
-        rows.items.push_back(make(item));
-    return rows;
+kv::Reply file_reply(const std::string& bucket, const file::Entry& entry) {
+    return kv::to_reply(file_row(bucket, entry));
+}
+
+std::optional<std::string> media_type_in(const std::vector<file::Header>& headers) {
+    const auto type = std::ranges::find(headers, kMediaTypeHeader, &file::Header::name);
+    return type == headers.end() ? std::nullopt : std::optional(type->value);
 }
 
 // A user sees a bucket only if the user may read all files in it.
@@ -43,67 +42,54 @@ bool may_see(const User& user, const file::Bucket& bucket) {
     });
 }
 
-kv::Reply version_id_reply(file::VersionId id) {
-    return id == file::kLatest ? kv::Reply::nil() : bulk_of(file::version_text(id));
+std::optional<std::string> shown_version_id(file::VersionId id) {
+    return id == file::kLatest ? std::nullopt : std::optional(file::version_text(id));
 }
 
-kv::Reply state_reply(file::Versioning::State state) {
+const char* versioning_name(file::Versioning::State state) {
     constexpr const char* kStates[] = {"off", "enabled", "suspended"};
-    return bulk_of(kStates[std::to_underlying(state)]);
+    return kStates[std::to_underlying(state)];
 }
 
-kv::Reply version_row(const std::string& bucket, const file::Version& version) {
+api::FileVersionRow version_row(const std::string& bucket, const file::Version& version) {
     const auto [mode, until_ms] = version.lock.retention;
-    const bool is_retained = mode != file::RetentionMode::None;
-    const char* mode_name = mode == file::RetentionMode::Compliance ? "compliance" : "governance";
-    return fields_of(bucket, version.entry)
-        .add("version_id", version_id_reply(version.id))
-        .add("latest", count_of(version.noncurrent_ms == 0))
-        .add("delete_marker", count_of(version.is_marker))
-        .add("retention", is_retained ? bulk_of(mode_name) : kv::Reply::nil())
-        .add("retain_until_ms", until_ms)
-        .add("legal_hold", count_of(version.lock.hold == file::LegalHold::On))
-        .take();
-}
-
-kv::Reply event_rule_row(const std::string& bucket, const file::EventRule& rule) {
-    return Fields()
-        .add("id", bulk_of(rule.id))
-        .add("prefix", bulk_of(bucket + "/" + rule.prefix))
-        .add("suffix", bulk_of(rule.suffix))
-        .add("events", rows_of(rule.events, [](const std::string& name) { return bulk_of(name); }))
-        .add("kind", bulk_of(rule.target.is_topic ? "topic" : "queue"))
-        .add("target", bulk_of(rule.target.name))
-        .take();
+    api::FileVersionRow row{file_row(bucket, version.entry)};
+    row.version_id = shown_version_id(version.id);
+    row.latest = version.noncurrent_ms == 0;
+    row.delete_marker = version.is_marker;
+    if (mode != file::RetentionMode::None)
+        row.retention = mode == file::RetentionMode::Compliance ? "compliance" : "governance";
+    row.retain_until_ms = until_ms;
+    row.legal_hold = version.lock.hold == file::LegalHold::On;
+    return row;
 }
 
 kv::Reply bucket_row(const file::Bucket& bucket, const file::Versioning& versioning,
                      const file::EventRules& events) {
-    const auto event_row = [&](const auto& rule) { return event_rule_row(bucket.name, rule); };
-    const auto rule_row = [&](const file::ArrivalRule& rule) {
-        return Fields()
-            .add("prefix", bulk_of(bucket.name + "/" + rule.prefix))
-            .add("queue", bulk_of(rule.queue))
-            .take();
-    };
-    return Fields()
-        .add("name", bulk_of(bucket.name))
-        .add("files", count_of(bucket.objects))
-        .add("bytes", count_of(bucket.bytes))
-        .add("created_ms", bucket.created_ms)
-        .add("arrivals", rows_of(bucket.arrivals, rule_row))
-        .add("versioning", state_reply(versioning.state))
-        .add("object_lock", count_of(versioning.has_object_lock))
-        .add("old_versions", count_of(versioning.history.versions))
-        .add("old_bytes", count_of(versioning.history.bytes))
-        .add("delete_markers", count_of(versioning.history.markers))
-        .add("notifications", rows_of(events.rules, event_row))
-        .take();
+    api::BucketRow row{.name = bucket.name,
+                       .files = bucket.objects,
+                       .bytes = bucket.bytes,
+                       .created_ms = bucket.created_ms,
+                       .versioning = versioning_name(versioning.state),
+                       .object_lock = versioning.has_object_lock,
+                       .old_versions = versioning.history.versions,
+                       .old_bytes = versioning.history.bytes,
+                       .delete_markers = versioning.history.markers};
+    for (const file::ArrivalRule& rule : bucket.arrivals)
+        row.arrivals.push_back({.prefix = bucket.name + "/" + rule.prefix, .queue = rule.queue});
+    for (const file::EventRule& rule : events.rules)
+        row.notifications.push_back({.id = rule.id,
+                                     .prefix = bucket.name + "/" + rule.prefix,
+                                     .suffix = rule.suffix,
+                                     .events = rule.events,
+                                     .kind = rule.target.is_topic ? "topic" : "queue",
+                                     .target = rule.target.name});
+    return kv::to_reply(std::move(row));
 }
 
 kv::Reply totals_reply(const file::Surveyed& surveyed) {
     const file::Totals& totals = surveyed.totals;
-    return Fields()
+    return kv::Fields()
         .add("buckets", count_of(totals.buckets))
         .add("files", count_of(totals.objects))
         .add("bytes", count_of(totals.bytes))
@@ -118,13 +104,11 @@ kv::Reply totals_reply(const file::Surveyed& surveyed) {
 }
 
 kv::Reply parts_reply(const file::Parts& found) {
-    return rows_of(found.parts, [](const file::Part& part) {
-        return Fields()
-            .add("number", part.number)
-            .add("bytes", count_of(part.extent.bytes))
-            .add("etag", bulk_of(part.etag))
-            .take();
-    });
+    std::vector<api::PartRow> rows;
+    rows.reserve(found.parts.size());
+    for (const file::Part& part : found.parts)
+        rows.push_back({part.number, part.extent.bytes, part.etag});
+    return kv::to_reply(std::move(rows));
 }
 
 class FileSteps final : public Steps {
@@ -389,7 +373,7 @@ void FileSteps::put() {
     write_value(std::move(*key), [this] {
         const file::Commit commit{request_.path, request_.etag, headers(), {request_.if_absent}};
         upload_->finish(commit, premise_).then(then([this](const file::Entry& entry) {
-            finish(fields_of(request_.path.bucket, entry).take());
+            finish(file_reply(request_.path.bucket, entry));
         }));
     });
 }
@@ -419,13 +403,13 @@ void FileSteps::copy_by_reference(uint64_t version) {
                    {.version = version},
                    {request_.if_absent},
                    request_.version_id},
-        [this](const auto& entry) { return fields_of(request_.target.bucket, entry).take(); });
+        [this](const auto& entry) { return file_reply(request_.target.bucket, entry); });
 }
 
 void FileSteps::copy_on() {
     if (download_->left() == 0)
         return upload_->finish(copy_).then(then([this](const file::Entry& entry) {
-            finish(fields_of(request_.target.bucket, entry).take());
+            finish(file_reply(request_.target.bucket, entry));
         }));
     download_->read().then(then([this](Bytes piece) {
         upload_->write(std::move(piece)).then(then([this](file::Nothing) { copy_on(); }));
@@ -473,7 +457,7 @@ void FileSteps::complete_with(const file::Parts& stored) {
         call.parts.push_back({++number, etag});
     if (const auto sealed = DataKey::seal(files_, stored, call); !sealed)
         return on_failure(sealed.error());
-    ask(call, [this](const auto& entry) { return fields_of(request_.path.bucket, entry).take(); });
+    ask(call, [this](const auto& entry) { return file_reply(request_.path.bucket, entry); });
 }
 
 void FileSteps::open(const file::Object& object) {
@@ -503,12 +487,9 @@ void FileSteps::read_on() {
 
 void FileSteps::describe() {
     ask(stat(), [this](const file::Object& object) {
-        const auto& all = object.manifest.headers;
-        const auto type = std::ranges::find(all, kMediaTypeHeader, &file::Header::name);
-        return fields_of(request_.path.bucket, object.entry)
-            .add("type", type == all.end() ? kv::Reply::nil() : bulk_of(type->value))
-            .add("version_id", version_id_reply(object.version_id))
-            .take();
+        return kv::to_reply(api::FileDetails{file_row(request_.path.bucket, object.entry),
+                                             media_type_in(object.manifest.headers),
+                                             shown_version_id(object.version_id)});
     });
 }
 
@@ -516,13 +497,13 @@ void FileSteps::list_files() {
     const file::List question{request_.path.bucket, request_.path.key,
                               request_.is_recursive ? "" : "/", key_after(), request_.count};
     ask(question, [&bucket = request_.path.bucket](const file::Listing& page) {
-        const auto path_of = [&](const std::string& key) { return bulk_of(bucket + "/" + key); };
-        const auto row = [&](const file::Entry& entry) { return fields_of(bucket, entry).take(); };
-        return Fields()
-            .add("files", rows_of(page.entries, row))
-            .add("folders", rows_of(page.prefixes, path_of))
-            .add("next", page.has_more ? path_of(page.last) : kv::Reply::nil())
-            .take();
+        api::FilePage shown;
+        for (const file::Entry& entry : page.entries)
+            shown.files.push_back(file_row(bucket, entry));
+        for (const std::string& prefix : page.prefixes)
+            shown.folders.push_back(bucket + "/" + prefix);
+        if (page.has_more) shown.next = bucket + "/" + page.last;
+        return kv::to_reply(std::move(shown));
     });
 }
 
@@ -531,15 +512,16 @@ void FileSteps::list_versions() {
         request_.path.bucket, request_.path.key,   request_.is_recursive ? "" : "/",
         key_after(),          request_.version_id, request_.count};
     ask(question, [&bucket = request_.path.bucket](const file::Versions& page) {
-        const auto path_of = [&](const std::string& key) { return bulk_of(bucket + "/" + key); };
-        const auto row = [&](const file::Version& one) { return version_row(bucket, one); };
-        return Fields()
-            .add("versions", rows_of(page.versions, row))
-            .add("folders", rows_of(page.prefixes, path_of))
-            .add("next", page.has_more ? path_of(page.last) : kv::Reply::nil())
-            .add("next_version_id", version_id_reply(page.has_more ? page.last_id : file::kLatest))
-            .add("versioning", state_reply(page.state))
-            .take();
+        api::FileVersionPage shown{.versioning = versioning_name(page.state)};
+        for (const file::Version& version : page.versions)
+            shown.versions.push_back(version_row(bucket, version));
+        for (const std::string& prefix : page.prefixes)
+            shown.folders.push_back(bucket + "/" + prefix);
+        if (page.has_more) {
+            shown.next = bucket + "/" + page.last;
+            shown.next_version_id = shown_version_id(page.last_id);
+        }
+        return kv::to_reply(std::move(shown));
     });
 }
 
@@ -557,17 +539,15 @@ void FileSteps::list_uploads() {
     const file::ListMultiparts question{request_.path.bucket, request_.path.key, key_after(),
                                         request_.upload, request_.count};
     ask(question, [&bucket = request_.path.bucket](const file::Multiparts& page) {
-        return rows_of(page.items, [&](const file::Multipart& upload) {
-            const auto type =
-                std::ranges::find(upload.headers, kMediaTypeHeader, &file::Header::name);
-            return Fields()
-                .add("path", bulk_of(bucket + "/" + upload.key))
-                .add("upload", bulk_of(std::to_string(upload.id)))
-                .add("began_ms", upload.began_ms)
-                .add("type", type == upload.headers.end() ? kv::Reply::nil() : bulk_of(type->value))
-                .add("owner", upload.owner.empty() ? kv::Reply::nil() : bulk_of(upload.owner))
-                .take();
-        });
+        std::vector<api::UploadRow> rows;
+        for (const file::Multipart& upload : page.items) {
+            rows.push_back({.path = bucket + "/" + upload.key,
+                            .upload = std::to_string(upload.id),
+                            .began_ms = upload.began_ms,
+                            .type = media_type_in(upload.headers)});
+            if (!upload.owner.empty()) rows.back().owner = upload.owner;
+        }
+        return kv::to_reply(std::move(rows));
     });
 }
 

@@ -7,6 +7,7 @@
 #include "edge/file/limits.def"
 #include "edge/shared/gateway.h"
 #include "edge/topic/topics.h"
+#include "facet/queue/api.h"
 #include "facet/queue/orders.h"
 #include "facet/rights/check.h"
 #include "service/feed/channel.h"
@@ -124,8 +125,8 @@ Pending<TopicPtr> Files::reach(const file::EventTarget& target) {
     return Pending<TopicPtr>([this, target](Pending<TopicPtr>::Done done) {
         if (target.is_topic)
             return reach_topic(topics_of(gateway_.self), target.name, std::move(done));
-        send(queue::command_of(queue::Call::Info, {Bytes::copy(target.name)}), Manner::Plain,
-             [then = std::move(done)](const kv::Reply& reply) mutable {
+        send(queue::command_of(queue::Call::Info, resp::values_of(api::QueueInfo{target.name})),
+             Manner::Plain, [then = std::move(done)](const kv::Reply& reply) mutable {
                  if (reply.kind == kv::Reply::Kind::Error) return then(unreached(reply.text.str()));
                  then(TopicPtr());
              });

@@ -7,6 +7,7 @@
 #include "core/users/given_keys.h"
 #include "edge/http/api.h"
 #include "edge/shared/users/logins.h"
+#include "facet/file_commands/api.h"
 #include "proto/s3/signature.h"
 
 namespace asterias::edge_s3 {
@@ -122,13 +123,8 @@ port::Task<edge_http::Response> serve_link(uint16_t s3_port, edge_http::Calls& c
     const auto order = link_order_of(request, s3_port);
     if (!order) co_return edge_http::problem(400, "ERR " + order.error().context);
     // An empty read has the checks of a download: the rights, the bucket's policy, and the file.
-    resp::Request words;
-    words.push_back(Bytes::literal("FILE.GET"));
-    words.push_back(Bytes::copy(order->path));
-    words.push_back(Bytes::literal("LENGTH"));
-    words.push_back(Bytes::literal("0"));
     edge::Call call;
-    call.commands.push_back(std::move(words));
+    call.commands.push_back(api::FileGet{.path = order->path, .length = 0});
     const edge::Answer answer = co_await calls.run(request, std::move(call));
     if (answer.failed()) co_return edge_http::response_of(answer);
     if (s3_port == 0)

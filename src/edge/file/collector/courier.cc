@@ -4,6 +4,7 @@
 #include "edge/shared/gateway.h"
 #include "edge/topic/topics.h"
 #include "facet/file/events/calls.h"
+#include "facet/queue/api.h"
 #include "facet/queue/orders.h"
 #include "facet/topic_commands/cursor.h"
 
@@ -24,9 +25,8 @@ void add_queue_puts(kv::Command& all, const file::Chores& chores) {
     const Bytes queue = Bytes::copy(target_of_outbox(chores.outbox.queue).name);
     for (const Bytes& message : chores.messages) {
         const Bytes body = has_events ? Bytes::copy(file::json_of(event_in(message))) : message;
-        all.batch.push_back(queue::command_of(
-            queue::Call::Put,
-            {queue, body, Bytes::literal("CONTENTTYPE"), Bytes::literal("application/json")}));
+        const api::QueuePut put{.queue = queue, .body = body, .content_type = "application/json"};
+        all.batch.push_back(queue::command_of(queue::Call::Put, resp::values_of(put)));
     }
 }
 
