@@ -5,6 +5,7 @@
 #include "core/users/owners/grants.h"
 #include "edge/application/buckets.h"
 #include "facet/file/limits.def"
+#include "facet/queue/api.h"
 #include "port/co_try.h"
 #include "wire/admin/plan.h"
 
@@ -16,8 +17,8 @@ using edge_application::Errands, edge_application::Owner, edge_application::Word
 // An application would own these things, and asterias app delete would delete them.
 port::Task<Result<Words>> things_of(Errands& errands, Owner owner) {
     const auto found = CO_TRY(co_await edge_application::measure(errands, owner));
-    Words question{"VHOST.GETMETA", owner.name}, things;
-    const auto host = co_await errands.run(std::move(question));
+    Words things;
+    const auto host = co_await errands.run(api::VhostGetMeta{owner.name});
     if (!host && host.error().code != Errc::NotFound) co_return std::unexpected(host.error());
     if (found.keys > 0) things.push_back("keys in the database " + std::to_string(owner.database));
     if (host) things.push_back("the virtual host " + owner.name);

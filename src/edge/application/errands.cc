@@ -52,12 +52,10 @@ Result<edge::Gateway*> Errands::gateway() const {
     return gateway_.get();
 }
 
-port::Task<Result<kv::Reply>> Errands::run(Words words, uint16_t database) {
+port::Task<Result<kv::Reply>> Errands::run(resp::Request command, uint16_t database) {
     edge::Gateway* open = CO_TRY(gateway());
     edge::Call call{.database = database, .user = {.name = user_name_}};
-    resp::Request& command = call.commands.emplace_back();
-    for (const std::string& word : words)
-        command.push_back(Bytes::copy(word));
+    call.commands.push_back(std::move(command));
     const auto arrival = std::make_shared<Arrival>(shard_);
     open->run(std::move(call), [pledge = Pledge(arrival)](edge::Answer answer) mutable {
         pledge.keep({std::move(answer.reply)});

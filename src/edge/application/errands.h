@@ -9,6 +9,7 @@
 
 #include "edge/shared/commands/span.h"
 #include "port/task.h"
+#include "proto/resp/request.h"
 
 namespace asterias::edge_application {
 
@@ -19,7 +20,7 @@ public:
     // The audit log and the slow log show `user_name`.
     Errands(edge::Gateway& gateway, std::string user_name);
 
-    port::Task<Result<kv::Reply>> run(Words words, uint16_t database = 0);
+    port::Task<Result<kv::Reply>> run(resp::Request command, uint16_t database = 0);
     // Sends a call of facet/file, which no policy of a bucket can deny. The reply may be a refusal.
     port::Task<Result<kv::Reply>> ask_files(kv::Command call);
 

@@ -1,9 +1,13 @@
 #include "edge/application/holdings.h"
 
+#include <optional>
 #include <utility>
 
-#include "core/store/reply/map.h"
 #include "core/users/application.h"
+#include "edge/shared/api.h"
+#include "facet/file_commands/api.h"
+#include "facet/queue/api.h"
+#include "facet/topic_commands/api.h"
 #include "port/co_try.h"
 
 namespace asterias::edge_application {
@@ -11,111 +15,107 @@ namespace {
 
 constexpr size_t kRowsOfPage = 1000;
 
-using Rows = std::vector<kv::Reply>;
-
-std::string text_in(const kv::Reply& row, std::string_view name) {
-    return kv::member_of(row, name).text.str();
-}
-
-uint64_t number_in(const kv::Reply& row, std::string_view name) {
-    return static_cast<uint64_t>(kv::member_of(row, name).integer);
-}
-
 std::string queue_prefix_of(const Owner& owner) { return "@" + owner.name + "/"; }
 
-// Returns all rows of QUEUE.LIST, EXCHANGE.LIST or TOPIC.LIST.
-port::Task<Result<Rows>> list_all(Errands& errands, const char* command, std::string prefix) {
-    Rows rows;
+// Returns the rows of all pages of a list of queues, exchanges or topics.
+template <typename Row>
+port::Task<Result<std::vector<Row>>> list_all(Errands& errands, resp::Request list) {
+    std::vector<Row> rows;
     for (bool has_more = true; has_more;) {
-        Words words{command, "PREFIX", prefix, "COUNT", std::to_string(kRowsOfPage)};
-        if (!rows.empty()) words.insert(words.end(), {"AFTER", text_in(rows.back(), "name")});
-        kv::Reply page = CO_TRY(co_await errands.run(std::move(words)));
+        api::Option after;
+        if (!rows.empty()) after = rows.back().name;
+        const kv::Reply page =
+            CO_TRY(co_await errands.run(resp::page_request(list, kRowsOfPage, after)));
         has_more = page.items.size() == kRowsOfPage;
-        for (kv::Reply& row : page.items)
-            rows.push_back(std::move(row));
+        for (const kv::Reply& row : page.items)
+            rows.push_back(kv::from_reply<Row>(row));
     }
     co_return rows;
 }
 
-// Returns nil if there is no such bucket. The list begins shortly before the name.
-port::Task<Result<kv::Reply>> find_bucket(Errands& errands, std::string name) {
+// The list begins shortly before the name.
+port::Task<Result<std::optional<api::BucketRow>>> find_bucket(Errands& errands, std::string name) {
     constexpr size_t kRows = 16;
     for (std::string after = name.substr(0, name.size() - 1); after < name;) {
-        Words words{"FILE.BUCKETS", "AFTER", after, "COUNT", std::to_string(kRows)};
-        kv::Reply page = CO_TRY(co_await errands.run(std::move(words)));
-        for (kv::Reply& row : page.items) {
-            after = text_in(row, "name");
-            if (after == name) co_return std::move(row);
+        const api::FileBuckets list{.after = after, .count = kRows};
+        const kv::Reply page = CO_TRY(co_await errands.run(list));
+        for (api::BucketRow& row : kv::rows_from_reply<api::BucketRow>(page)) {
+            if (row.name == name) co_return std::move(row);
+            after = row.name;
         }
         if (page.items.size() < kRows) break;
     }
-    co_return kv::Reply::nil();
+    co_return std::optional<api::BucketRow>();
 }
 
 // Counts the first page of uploads. An upload may end between the two commands.
 port::Task<Result<uint64_t>> bytes_of_uploads(Errands& errands, std::string bucket) {
-    Words list{"FILE.UPLOADS", bucket};
-    const kv::Reply uploads = CO_TRY(co_await errands.run(std::move(list)));
+    const kv::Reply page = CO_TRY(co_await errands.run(api::FileUploads{bucket}));
+    const auto uploads = kv::rows_from_reply<api::UploadRow>(page);
     uint64_t bytes = 0;
-    for (const kv::Reply& upload : uploads.items) {
-        Words words{"FILE.PARTS", text_in(upload, "path"), text_in(upload, "upload")};
-        const auto parts = co_await errands.run(std::move(words));
+    for (const api::UploadRow& upload : uploads) {
+        const auto parts = co_await errands.run(api::FileParts{upload.path, upload.upload});
         if (!parts && parts.error().code == Errc::NotFound) continue;
         if (!parts) co_return std::unexpected(parts.error());
-        for (const kv::Reply& part : parts->items)
-            bytes += number_in(part, "bytes");
+        for (const api::PartRow& part : kv::rows_from_reply<api::PartRow>(*parts))
+            bytes += part.bytes;
     }
     co_return bytes;
 }
 
 // A thing that has gone meanwhile is no error.
-port::Task<Result<void>> remove_one(Errands& errands, Words words) {
-    const auto reply = co_await errands.run(std::move(words));
+port::Task<Result<void>> remove_one(Errands& errands, resp::Request command) {
+    const auto reply = co_await errands.run(std::move(command));
     if (reply || reply.error().code == Errc::NotFound) co_return Result<void>();
     co_return std::unexpected(reply.error());
 }
 
 // The built-in exchanges go with their virtual host.
-port::Task<Result<void>> remove_listed(Errands& errands, const char* list, const char* command,
-                                       std::string prefix) {
-    const Rows rows = CO_TRY(co_await list_all(errands, list, prefix));
-    for (const kv::Reply& row : rows) {
-        const std::string name = text_in(row, "name");
-        const bool is_exchange = kv::member_of(row, "bindings").kind != kv::Reply::Kind::Nil;
-        if (is_exchange && (name == prefix || name.starts_with(prefix + "amq."))) continue;
-        Words words{command, name};
-        CO_TRY(co_await remove_one(errands, std::move(words)));
+port::Task<Result<void>> empty_virtual_host(Errands& errands, std::string prefix) {
+    const auto queues = CO_TRY(co_await list_all<api::QueueRow>(errands, api::QueueList{prefix}));
+    for (const api::QueueRow& queue : queues)
+        CO_TRY(co_await remove_one(errands, api::QueueDelete{queue.name}));
+    const auto exchanges =
+        CO_TRY(co_await list_all<api::ExchangeRow>(errands, api::ExchangeList{prefix}));
+    for (const api::ExchangeRow& exchange : exchanges) {
+        const std::string_view name = exchange.name.view();
+        if (name == prefix || name.starts_with(prefix + "amq.")) continue;
+        CO_TRY(co_await remove_one(errands, api::ExchangeDelete{exchange.name}));
     }
     co_return Result<void>();
 }
 
+port::Task<Result<std::vector<api::TopicRow>>> list_topics_of(Errands& errands,
+                                                              const Owner& owner) {
+    return list_all<api::TopicRow>(errands, api::TopicList{users::topic_prefix_of(owner.name)});
+}
+
 // Returns false if the bucket was empty.
 port::Task<Result<bool>> remove_some_files(Errands& errands, std::string bucket) {
-    Words list{"FILE.VERSIONS", bucket, "RECURSIVE"};
-    const kv::Reply page = CO_TRY(co_await errands.run(std::move(list)));
-    const Rows& versions = kv::member_of(page, "versions").items;
-    if (text_in(page, "versioning") == "off") {
-        Words words{"FILE.DELETE", bucket + "/", "PREFIX"};
-        CO_TRY(co_await remove_one(errands, std::move(words)));
-        co_return !versions.empty();
+    const api::FileVersions list{.prefix = bucket, .is_recursive = true};
+    const kv::Reply reply = CO_TRY(co_await errands.run(list));
+    const auto page = kv::from_reply<api::FileVersionPage>(reply);
+    if (page.versioning == "off") {
+        const api::FileDelete all{.path = bucket + "/", .is_prefix = true};
+        CO_TRY(co_await remove_one(errands, all));
+        co_return !page.versions.empty();
     }
-    for (const kv::Reply& version : versions) {
-        const std::string id = text_in(version, "version_id");
-        Words words{"FILE.DELETE", text_in(version, "path"), "VERSIONID", id.empty() ? "null" : id};
-        CO_TRY(co_await remove_one(errands, std::move(words)));
+    for (const api::FileVersionRow& version : page.versions) {
+        const api::FileDelete one{.path = version.path,
+                                  .version_id = version.version_id.value_or("null")};
+        CO_TRY(co_await remove_one(errands, one));
     }
-    co_return !versions.empty();
+    co_return !page.versions.empty();
 }
 
 // The policy goes first, because it may deny the deletions.
 port::Task<Result<void>> remove_bucket(Errands& errands, std::string bucket) {
-    const kv::Reply row = CO_TRY(co_await find_bucket(errands, bucket));
-    if (row.items.empty()) co_return Result<void>();
-    Words policy{"FILE.POLICY", bucket, "SET", ""}, drop{"FILE.DROP", bucket};
-    CO_TRY(co_await remove_one(errands, std::move(policy)));
+    const auto row = CO_TRY(co_await find_bucket(errands, bucket));
+    if (!row) co_return Result<void>();
+    CO_TRY(co_await remove_one(errands, api::FilePolicy{.bucket = bucket, .set = ""}));
     for (bool had_files = true; had_files;)
         had_files = CO_TRY(co_await remove_some_files(errands, bucket));
-    co_return co_await remove_one(errands, std::move(drop));
+    co_return co_await remove_one(errands, api::FileDrop{bucket});
 }
 
 }  // namespace
@@ -123,45 +123,41 @@ port::Task<Result<void>> remove_bucket(Errands& errands, std::string bucket) {
 port::Task<Result<Holdings>> measure(Errands& errands, Owner owner) {
     const Errands::Size size = CO_TRY(co_await errands.size_of(owner.database));
     Holdings found{.keys = size.keys, .key_bytes = size.bytes};
-    const Rows queues = CO_TRY(co_await list_all(errands, "QUEUE.LIST", queue_prefix_of(owner)));
+    const api::QueueList list{queue_prefix_of(owner)};
+    const auto queues = CO_TRY(co_await list_all<api::QueueRow>(errands, list));
     found.queues = queues.size();
-    for (const kv::Reply& queue : queues) {
-        for (const char* state : {"ready", "delayed", "unacked"})
-            found.messages += number_in(queue, state);
-        found.queue_bytes += number_in(queue, "bytes");
+    for (const api::QueueRow& queue : queues) {
+        found.messages += queue.ready + queue.delayed + queue.unacked;
+        found.queue_bytes += queue.bytes;
     }
-    const Rows topics =
-        CO_TRY(co_await list_all(errands, "TOPIC.LIST", users::topic_prefix_of(owner.name)));
+    const auto topics = CO_TRY(co_await list_topics_of(errands, owner));
     found.topics = topics.size();
-    for (const kv::Reply& topic : topics)
-        found.topic_bytes += number_in(topic, "bytes");
-    const kv::Reply bucket = CO_TRY(co_await find_bucket(errands, owner.name));
-    found.has_bucket = !bucket.items.empty();
-    if (!found.has_bucket) co_return found;
-    found.files = number_in(bucket, "files");
+    for (const api::TopicRow& topic : topics)
+        found.topic_bytes += static_cast<uint64_t>(topic.bytes);
+    const auto bucket = CO_TRY(co_await find_bucket(errands, owner.name));
+    found.has_bucket = bucket.has_value();
+    if (!bucket) co_return found;
+    found.files = bucket->files;
     const uint64_t unfinished = CO_TRY(co_await bytes_of_uploads(errands, owner.name));
-    found.file_bytes = number_in(bucket, "bytes") + number_in(bucket, "old_bytes") + unfinished;
+    found.file_bytes = bucket->bytes + bucket->old_bytes + unfinished;
     co_return found;
 }
 
 port::Task<Result<void>> provide(Errands& errands, Owner owner) {
-    for (const char* command : {"VHOST.CREATE", "FILE.CREATE"}) {
-        Words words{command, owner.name};
-        CO_TRY(co_await errands.run(std::move(words)));
-    }
+    CO_TRY(co_await errands.run(api::VhostCreate{owner.name}));
+    CO_TRY(co_await errands.run(api::FileCreate{owner.name}));
     co_return Result<void>();
 }
 
 // The bucket comes first. If a retention keeps one of its files, all other data is still there.
 port::Task<Result<void>> erase(Errands& errands, Owner owner) {
-    const std::string queues = queue_prefix_of(owner), topics = users::topic_prefix_of(owner.name);
     CO_TRY(co_await remove_bucket(errands, owner.name));
-    CO_TRY(co_await remove_listed(errands, "TOPIC.LIST", "TOPIC.DELETE", topics));
-    CO_TRY(co_await remove_listed(errands, "QUEUE.LIST", "QUEUE.DELETE", queues));
-    CO_TRY(co_await remove_listed(errands, "EXCHANGE.LIST", "EXCHANGE.DELETE", queues));
-    Words host{"VHOST.DELETE", owner.name}, flush{"FLUSHDB"};
-    CO_TRY(co_await remove_one(errands, std::move(host)));
-    CO_TRY(co_await errands.run(std::move(flush), owner.database));
+    const auto topics = CO_TRY(co_await list_topics_of(errands, owner));
+    for (const api::TopicRow& topic : topics)
+        CO_TRY(co_await remove_one(errands, api::TopicDelete{topic.name}));
+    CO_TRY(co_await empty_virtual_host(errands, queue_prefix_of(owner)));
+    CO_TRY(co_await remove_one(errands, api::VhostDelete{owner.name}));
+    CO_TRY(co_await errands.run(api::FlushDb{}, owner.database));
     co_return Result<void>();
 }
 

@@ -1,2 +1,3 @@
 module(COLD DEPS base wire/errors port core/store core/users facet/file proto/http proto/policy
-                 proto/resp service/execute edge/shared edge/file)
+                 proto/resp service/execute edge/shared edge/file
+                 facet/file_commands facet/queue facet/topic_commands)
