@@ -2,6 +2,7 @@
 
 #include "edge/shared/users/authorization.h"
 #include "facet/rights/check.h"
+#include "facet/route/api.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge_proxy {
@@ -69,11 +70,7 @@ void Login::take_verdict(edge::Guard::Verdict verdict, const std::string& name,
 bool Login::may_call(const edge::User& user) const {
     const users::Rights* rules = user.restrictions();
     if (!rules) return !user.reads_only;
-    resp::Request words;
-    for (const std::string_view word :
-         {std::string_view("service.call"), std::string_view(service_), std::string_view("GET"),
-          std::string_view("/")})
-        words.push_back(Bytes::copy(word));
+    const resp::Request words = api::ServiceCall{service_, "GET", "/"};
     return !rights::check(*rules, resp::command_spec(resp::CommandId::ServiceCall), words);
 }
 

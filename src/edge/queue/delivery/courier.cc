@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "core/store/reply/map.h"
+#include "facet/route/api.h"
 #include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 
@@ -64,8 +64,10 @@ void Courier::start() {
     if (!has_service()) return await_service();
     is_taking_ = true;
     // After a failure the wait is short, because an empty queue also counts as recovery.
-    await({"QUEUE.TAKE", rule_.queue, "COUNT", std::to_string(places - held_.size()), "LEASE",
-           rule_.lease, "WAIT", is_troubled() ? Duration(seconds(2)) : kTakeWait},
+    await(api::QueueTake{.queue = rule_.queue,
+                         .count = places - held_.size(),
+                         .lease = rule_.lease,
+                         .wait = is_troubled() ? Duration(seconds(2)) : kTakeWait},
           [this](const kv::Reply& messages) { take(messages); });
 }
 
@@ -73,54 +75,56 @@ void Courier::take(const kv::Reply& messages) {
     is_taking_ = false;
     if (is_error(messages)) return pause(messages);
     if (messages.items.empty()) recover();
-    for (const kv::Reply& message : messages.items) {
-        const Bytes& receipt = member_of(message, "receipt").text;
+    for (const kv::Reply& item : messages.items) {
+        const auto message = kv::from_reply<api::QueueMessage>(item);
+        const Bytes receipt = message.receipt.value_or(Bytes());
         if (is_stopped()) {
-            ask({give_back_untried(receipt)});
+            ask(give_back_untried(receipt));
             continue;
         }
         const auto held = held_.emplace(held_.end(), receipt.compact(), parts_.gateway.shard);
         prolong_later(held);
-        ask({call_for(message, held->span)},
+        ask(call_for(message, held->span),
             [this, held](const kv::Reply& reply) { settle(held, reply); });
     }
     start();
 }
 
-Words Courier::call_for(const kv::Reply& message, edge::Span& span) const {
-    const Bytes& body = member_of(message, "body").text;
+resp::Request Courier::call_for(const api::QueueMessage& message, edge::Span& span) const {
     // A restore can reuse the ID of a lost message. The body's hash keeps the keys distinct.
-    const std::string key = parts_.name + "-" + std::to_string(member_of(message, "id").integer) +
-                            "-" + std::to_string(stable_hash(body.view()));
-    Words words{"SERVICE.CALL", rule_.service, rule_.method, rule_.path,
-                "BODY",         body,          "TIMEOUT",    rule_.timeout};
-    const auto add_header = [&words](const char* name, const std::string& value) {
-        if (fits_header(value)) words.insert(words.end(), {"HEADER", name, value});
+    const std::string key = parts_.name + "-" + std::to_string(message.id) + "-" +
+                            std::to_string(stable_hash(message.body.view()));
+    api::DeliveryCall call{{.service = rule_.service,
+                            .method = rule_.method,
+                            .path = rule_.path,
+                            .body = message.body,
+                            .timeout = rule_.timeout}};
+    const auto add_header = [&call](std::string_view literal, const std::string& value) {
+        if (fits_header(value)) call.header.emplace_back(Bytes::literal(literal), value);
     };
-    const json::Value properties =
-        json::parse_or_null(member_of(message, "properties").text.view());
+    const json::Value properties = json::parse_or_null(message.properties.view());
     add_header("Idempotency-Key", key);
-    add_header("Delivery-Attempt", std::to_string(member_of(message, "deliveries").integer));
+    add_header("Delivery-Attempt", std::to_string(message.deliveries));
     add_header("Content-Type", properties.string("content_type"));
     add_header("Content-Encoding", properties.string("content_encoding"));
     const json::Value& headers = properties["headers"];
     span = parts_.gateway.tracer.begin(trace::Kind::Consumer,
                                        trace::read_context(headers.string(trace::kParentHeader),
                                                            headers.string(trace::kStateHeader)));
-    if (!span) return words;
+    if (!span) return call;
     span.describe_message("process", rule_.queue);
-    span.set("messaging.message.id", std::to_string(member_of(message, "id").integer));
+    span.set("messaging.message.id", std::to_string(message.id));
     span.set("asterias.delivery.name", parts_.name);
-    span.set("asterias.delivery.attempt", member_of(message, "deliveries").integer);
+    span.set("asterias.delivery.attempt", static_cast<int64_t>(message.deliveries));
     add_header("traceparent", span.context().traceparent());
     if (const std::string& state = span.context().state; !state.empty())
-        words.insert(words.end(), {"HEADER", "tracestate", state});
-    return words;
+        call.header.emplace_back("tracestate", state);
+    return call;
 }
 
 void Courier::prolong_later(Place held) {
     held->renewal.start(rule_.lease / 4, [this, held] {
-        ask({{"QUEUE.EXTEND", rule_.queue, held->receipt, rule_.lease}});
+        ask(api::QueueExtend{rule_.queue, held->receipt, rule_.lease});
         prolong_later(held);
     });
 }
@@ -132,7 +136,7 @@ void Courier::settle(Place held, const kv::Reply& response) {
         held->span.fail_with(response.text.view());
     else if (const int64_t status = response.items[0].integer; status / 100 != 2)
         held->span.fail(std::to_string(status));
-    ask({verdict_on(held->receipt, response)}, [this, held](const kv::Reply& reply) {
+    ask(verdict_on(held->receipt, response), [this, held](const kv::Reply& reply) {
         held_.erase(held);
         // After an error, the lease expires by itself and the message is delivered again.
         if (is_error(reply) && !errors::is(reply, errors::NoLease)) pause(reply);
@@ -140,12 +144,12 @@ void Courier::settle(Place held, const kv::Reply& response) {
     });
 }
 
-Words Courier::give_back_untried(const Bytes& receipt) {
+resp::Request Courier::give_back_untried(const Bytes& receipt) {
     parts_.figures.untried.add();
-    return {"QUEUE.NACK", rule_.queue, receipt, "UNTRIED"};
+    return api::QueueNack{.queue = rule_.queue, .receipt = receipt, .is_untried = true};
 }
 
-Words Courier::verdict_on(const Bytes& receipt, const kv::Reply& response) {
+resp::Request Courier::verdict_on(const Bytes& receipt, const kv::Reply& response) {
     if (errors::is(response, errors::TryAgain, errors::Limit)) {
         pause(
             "cannot call " + rule_.service + ": " + without_controls(response.text.view()),
@@ -158,19 +162,16 @@ Words Courier::verdict_on(const Bytes& receipt, const kv::Reply& response) {
     if (status / 100 == 2) {
         failures_ = 0;
         parts_.figures.acknowledged.add();
-        return {"QUEUE.ACK", rule_.queue, receipt};
+        return api::QueueAck{rule_.queue, receipt};
     }
     ++failures_;
     failed_at_ = parts_.gateway.now();
     last_failure_ =
         status ? "the status " + std::to_string(status) : without_controls(response.text.view());
-    Words words{"QUEUE.NACK", rule_.queue, receipt};
-    (is_hopeless(status) ? parts_.figures.rejected : parts_.figures.failed).add();
-    if (is_hopeless(status))
-        words.emplace_back("DEAD");
-    else if (const auto delay = status ? retry_after_of(response.items[1]) : std::nullopt)
-        words.insert(words.end(), {"DELAY", *delay});
-    return words;
+    api::QueueNack nack{.queue = rule_.queue, .receipt = receipt, .is_dead = is_hopeless(status)};
+    (nack.is_dead ? parts_.figures.rejected : parts_.figures.failed).add();
+    if (!nack.is_dead && status != 0) nack.delay = retry_after_of(response.items[1]);
+    return nack;
 }
 
 void Courier::add_findings(std::vector<admin::Finding>& all) const {

@@ -33,11 +33,11 @@ private:
     void await_service();
     void take(const kv::Reply& messages);
     // Also begins the span of the attempt.
-    Words call_for(const kv::Reply& message, edge::Span& span) const;
+    resp::Request call_for(const api::QueueMessage& message, edge::Span& span) const;
     void prolong_later(Place held);
     void settle(Place held, const kv::Reply& response);
-    Words verdict_on(const Bytes& receipt, const kv::Reply& response);
-    Words give_back_untried(const Bytes& receipt);
+    resp::Request verdict_on(const Bytes& receipt, const kv::Reply& response);
+    resp::Request give_back_untried(const Bytes& receipt);
 
     std::list<Held> held_;
     bool is_taking_ = false;

@@ -1,7 +1,6 @@
 #include "edge/queue/delivery/feed_pump.h"
 
 #include "base/mutant.h"
-#include "core/store/reply/map.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_delivery {
@@ -13,29 +12,29 @@ constexpr Duration kLongestWindow = seconds(int64_t{3650} * 86400);
 
 }  // namespace
 
-Words FeedPump::feed_words() const { return {"ASTERIAS.FEED", rule_.feed->by, rule_.feed->text}; }
+api::AsteriasFeed FeedPump::feed_command() const { return {rule_.feed->by, rule_.feed->text}; }
 
-Words FeedPump::take_words() const { return {"QUEUE.TAKE", cursors_, "LEASE", rule_.lease}; }
+api::QueueTake FeedPump::take_command() const { return {.queue = cursors_, .lease = rule_.lease}; }
 
-Words FeedPump::put_words(const std::string& event) const {
-    return {"QUEUE.PUT", rule_.queue, event, "CONTENTTYPE", "application/json"};
+api::QueuePut FeedPump::put_command(const std::string& event) const {
+    return {.queue = rule_.queue, .body = event, .content_type = "application/json"};
 }
 
 void FeedPump::start() {
     if (!may_go_on()) return;
-    ask({{"QUEUE.INFO", cursors_}}, [this](const kv::Reply& info) {
+    ask(api::QueueInfo{cursors_}, [this](const kv::Reply& info) {
         if (is_stopped()) return;
         if (errors::is(info, errors::NotFound)) return make_first_cursor();
         if (is_error(info)) return pause(info);
-        const auto count = [&info](const char* state) { return member_of(info, state).integer; };
-        if (count("ready") + count("delayed") + count("unacked") != 1)
+        const auto row = kv::from_reply<api::QueueRow>(info);
+        if (row.ready + row.delayed + row.unacked != 1)
             return pause(
                 "is stalled, because its cursor is not the only message in the queue " + cursors_,
                 "Run asterias queue delete " + cursors_ +
                     ". The feed then starts again, without the changes in between.");
-        Words take = take_words();
-        take.insert(take.end(), {"WAIT", kCursorWait});
-        await(std::move(take), [this](const kv::Reply& messages) {
+        api::QueueTake take = take_command();
+        take.wait = kCursorWait;
+        await(take, [this](const kv::Reply& messages) {
             if (!is_error(messages) && messages.items.empty()) recover();
             take_cursor(messages);
         });
@@ -44,70 +43,80 @@ void FeedPump::start() {
 
 // All nodes try to queue the first cursor at once. The deduplication ID admits only one.
 void FeedPump::make_first_cursor() {
-    ask({feed_words()}, [this](const kv::Reply& page) {
+    ask(feed_command(), [this](const kv::Reply& page) {
         if (is_error(page)) return pause(page);
-        ask({{"QUEUE.CREATE", cursors_, "BACKOFF", "0", "DEDUPWINDOW", kLongestWindow},
-             {"QUEUE.PUT", cursors_, member_of(page, "cursor").text, "DEDUP", "first"}},
-            [this](const kv::Reply& reply) { is_error(reply) ? pause(reply) : start(); });
+        const Bytes cursor = kv::from_reply<api::FeedPage>(page).cursor;
+        std::vector<resp::Request> commands;
+        commands.push_back(
+            api::QueueCreate{.queue = cursors_, .backoff = 0, .dedup_window = kLongestWindow});
+        commands.push_back(api::QueuePut{.queue = cursors_, .body = cursor, .dedup = "first"});
+        ask_all(std::move(commands),
+                [this](const kv::Reply& reply) { is_error(reply) ? pause(reply) : start(); });
     });
 }
 
 void FeedPump::take_cursor(const kv::Reply& messages) {
     if (is_error(messages)) return pause(messages);
     if (messages.items.empty()) return start();
-    receipt_ = member_of(messages.items[0], "receipt").text;
-    cursor_ = member_of(messages.items[0], "body").text;
+    const auto message = kv::from_reply<api::QueueMessage>(messages.items[0]);
+    receipt_ = message.receipt.value_or(Bytes());
+    cursor_ = message.body;
     read();
 }
 
 void FeedPump::read() {
     if (is_stopped()) return let_go({});
-    Words words = feed_words();
-    words.insert(words.end(), {"CURSOR", cursor_, "COUNT", std::to_string(page_events_), "BLOCK",
-                               rule_.lease / 3});
-    await(std::move(words), [this](const kv::Reply& page) { take_page(page); });
+    api::AsteriasFeed command = feed_command();
+    command.cursor = cursor_;
+    command.count = page_events_;
+    command.block = rule_.lease / 3;
+    await(command, [this](const kv::Reply& page) { take_page(page); });
 }
 
-void FeedPump::take_page(const kv::Reply& page) {
-    if (const auto reason = edge::reason_of_gap(page)) return report_gap(*reason);
-    if (is_error(page) || is_stopped()) return let_go(page);
-    has_history_ = member_of(page, "history").integer != 0;
-    std::vector<Words> puts;
-    for (const kv::Reply& event : member_of(page, "events").items)
-        puts.push_back(put_words(edge::json_of_event(event)));
+void FeedPump::take_page(const kv::Reply& reply) {
+    if (const auto reason = edge::reason_of_gap(reply)) return report_gap(*reason);
+    if (is_error(reply) || is_stopped()) return let_go(reply);
+    const auto page = kv::from_reply<api::FeedPage>(reply);
+    has_history_ = page.history;
+    std::vector<resp::Request> puts;
+    puts.reserve(page.events.items.size());
+    for (const kv::Reply& event : page.events.items)
+        puts.push_back(put_command(edge::json_of_event(event)));
     // The change feed's cursor advances even without events. Store it before it expires.
-    if (const Bytes& next = member_of(page, "cursor").text; next != cursor_ || !puts.empty()) {
+    if (page.cursor != cursor_ || !puts.empty()) {
         const size_t count = puts.size();
-        return store(std::move(puts), next, [this, count] { parts_.figures.events.add(count); });
+        return store(std::move(puts), page.cursor,
+                     [this, count] { parts_.figures.events.add(count); });
     }
-    ask({{"QUEUE.EXTEND", cursors_, receipt_, rule_.lease}}, [this](const kv::Reply& reply) {
-        if (is_error(reply)) return let_go(reply);
+    ask(api::QueueExtend{cursors_, receipt_, rule_.lease}, [this](const kv::Reply& extended) {
+        if (is_error(extended)) return let_go(extended);
         recover();
         read();
     });
 }
 
 void FeedPump::report_gap(const std::string& reason) {
-    ask({feed_words()}, [this, reason](const kv::Reply& fresh) {
+    ask(feed_command(), [this, reason](const kv::Reply& fresh) {
         if (is_error(fresh)) return let_go(fresh);
-        store({put_words(edge::json_of_gap(reason))}, member_of(fresh, "cursor").text,
-              [this, reason] {
-                  gap_at_ = parts_.gateway.now();
-                  gap_reason_ = reason;
-                  parts_.figures.gaps.add();
-                  parts_.gateway.log.warn("the delivery " + parts_.name +
-                                          " has missed changes: " + reason);
-              });
+        std::vector<resp::Request> puts;
+        puts.push_back(put_command(edge::json_of_gap(reason)));
+        store(std::move(puts), kv::from_reply<api::FeedPage>(fresh).cursor, [this, reason] {
+            gap_at_ = parts_.gateway.now();
+            gap_reason_ = reason;
+            parts_.figures.gaps.add();
+            parts_.gateway.log.warn("the delivery " + parts_.name +
+                                    " has missed changes: " + reason);
+        });
     });
 }
 
-void FeedPump::store(std::vector<Words> puts, const Bytes& cursor,
+void FeedPump::store(std::vector<resp::Request> puts, const Bytes& cursor,
                      std::function<void()> on_stored) {
-    if (MUTANT(delivery_cursor_stored_apart) && !puts.empty()) ask(std::exchange(puts, {}));
-    puts.insert(puts.begin(), Words{"QUEUE.ACK", cursors_, receipt_});
-    puts.push_back({"QUEUE.PUT", cursors_, cursor});
-    puts.push_back(take_words());
-    ask(std::move(puts), [this, stored = std::move(on_stored)](const kv::Reply& replies) {
+    if (MUTANT(delivery_cursor_stored_apart) && !puts.empty()) ask_all(std::exchange(puts, {}));
+    puts.insert(puts.begin(), api::QueueAck{cursors_, receipt_});
+    puts.push_back(api::QueuePut{cursors_, cursor});
+    puts.push_back(take_command());
+    ask_all(std::move(puts), [this, stored = std::move(on_stored)](const kv::Reply& replies) {
         // A queue that is nearly full may have room for a smaller page.
         page_events_ =
             errors::is(replies, errors::Full) ? 1 : std::min(2 * page_events_, kPageEventsMax);
@@ -121,7 +130,8 @@ void FeedPump::store(std::vector<Words> puts, const Bytes& cursor,
 
 // Puts the cursor back into its queue. If the transaction did commit, this NACK just fails.
 void FeedPump::let_go(const kv::Reply& error) {
-    ask({{"QUEUE.NACK", cursors_, std::exchange(receipt_, {}), "UNTRIED"}});
+    ask(api::QueueNack{
+        .queue = cursors_, .receipt = std::exchange(receipt_, {}), .is_untried = true});
     pause(error);
 }
 

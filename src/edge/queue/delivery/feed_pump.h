@@ -7,6 +7,7 @@
 #pragma once
 
 #include "edge/queue/delivery/mover.h"
+#include "edge/shared/api.h"
 
 namespace asterias::edge_delivery {
 
@@ -20,16 +21,17 @@ public:
 private:
     static constexpr size_t kPageEventsMax = 256;
 
-    Words feed_words() const;
-    Words take_words() const;
-    Words put_words(const std::string& event) const;
+    api::AsteriasFeed feed_command() const;
+    api::QueueTake take_command() const;
+    api::QueuePut put_command(const std::string& event) const;
     void make_first_cursor();
     void take_cursor(const kv::Reply& messages);
     void read();
-    void take_page(const kv::Reply& page);
+    void take_page(const kv::Reply& reply);
     void report_gap(const std::string& reason);
     // `on_stored` runs if the transaction is known to have committed.
-    void store(std::vector<Words> puts, const Bytes& cursor, std::function<void()> on_stored);
+    void store(std::vector<resp::Request> puts, const Bytes& cursor,
+               std::function<void()> on_stored);
     void let_go(const kv::Reply& error);
 
     const std::string cursors_ = route::cursor_queue_of(parts_.name);

@@ -37,17 +37,13 @@ void Mover::stop() {
     if (give_up_) give_up_();
 }
 
-edge::GiveUp Mover::ask(std::vector<Words> commands, Then then) {
+edge::GiveUp Mover::ask_all(std::vector<resp::Request> commands, Then then) {
     edge::Call call;
     call.transaction = commands.size() > 1;
     call.door = "delivery";
     // Real user names contain no space, so no ACL change can affect this internal user.
     call.user.name = "delivery " + parts_.name;
-    for (Words& words : commands) {
-        resp::Request& request = call.commands.emplace_back();
-        for (Word& word : words)
-            request.push_back(std::move(word.bytes));
-    }
+    call.commands = std::move(commands);
     ++commands_;
     auto finish = [self = anchor_.weak(), next = std::move(then)](const kv::Reply& reply) mutable {
         Mover* mover = self.get();
@@ -64,8 +60,14 @@ edge::GiveUp Mover::ask(std::vector<Words> commands, Then then) {
         });
 }
 
-void Mover::await(Words command, Then then) {
-    give_up_ = ask({std::move(command)}, std::move(then));
+edge::GiveUp Mover::ask(resp::Request command, Then then) {
+    std::vector<resp::Request> commands;
+    commands.push_back(std::move(command));
+    return ask_all(std::move(commands), std::move(then));
+}
+
+void Mover::await(resp::Request command, Then then) {
+    give_up_ = ask(std::move(command), std::move(then));
 }
 
 void Mover::pause(std::string what, std::string next) {

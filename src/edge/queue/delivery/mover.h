@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "base/metrics.h"
-#include "core/store/reply/map.h"
 #include "edge/shared/feed/pages.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
+#include "facet/queue/api.h"
 #include "facet/route/delivery.h"
 #include "wire/admin/findings.h"
 
@@ -22,19 +22,7 @@ struct Figures {
     Counter &acknowledged, &failed, &rejected, &untried, &events, &gaps;
 };
 
-// One argument of a command.
-struct Word {
-    Word(Bytes given) : bytes(std::move(given)) {}
-    Word(const char* literal) : bytes(Bytes::literal(literal)) {}
-    Word(const std::string& text) : bytes(Bytes::copy(text)) {}
-    Word(Duration time) : Word(std::to_string(time / milliseconds(1))) {}
-
-    Bytes bytes;
-};
-using Words = std::vector<Word>;
-
 using edge::is_error;
-using kv::member_of;
 
 class Mover {
 public:
@@ -59,9 +47,10 @@ protected:
     using Then = std::move_only_function<void(const kv::Reply&)>;
 
     // Runs the commands, as one transaction if there are several. Never calls `then` inline.
-    edge::GiveUp ask(std::vector<Words> commands, Then then = nullptr);
+    edge::GiveUp ask_all(std::vector<resp::Request> commands, Then then = nullptr);
+    edge::GiveUp ask(resp::Request command, Then then = nullptr);
     // Runs a blocking command, of which there may be one at a time. stop() ends its wait.
-    void await(Words command, Then then);
+    void await(resp::Request command, Then then);
     // Calls start() again after a delay that doubles each time, until recover() is called. If the
     // failure persists, `asterias why` reports it.
     void pause(std::string what, std::string next);
