@@ -50,23 +50,22 @@ Binding default_binding(const queue::Name& queue) {
 // An exchange that does not exist has no bindings.
 Job<> bindings_of(Visit& visit, const queue::Name& source, const TakeBinding& take) {
     if (source.local.empty())
-        co_return co_await each_queue(visit, [&take](const kv::Reply& item) {
-            return take(default_binding(Fields(item).name()));
+        co_return co_await each_queue(visit, [&take](const api::QueueRow& row) {
+            return take(default_binding(queue::Name::of(row.name)));
         });
-    const Checked<> read = co_await visit.read_pages(
-        {"EXCHANGE.BINDINGS", source.full().str()}, "cursor", [&](const kv::Reply& item) {
-            const Fields binding(item);
-            return take({source, binding.name("destination").local,
-                         binding.text("kind") == "exchange", std::string(binding.text("pattern")),
-                         std::string(binding.text("arguments"))});
+    const Checked<> read = co_await visit.read_rows(
+        api::ExchangeBindings{source.full()}, &api::BindingRow::cursor,
+        [&](const api::BindingRow& row) {
+            return take({source, queue::Name::of(row.destination).local,
+                         row.kind.view() == "exchange", row.pattern.str(), row.arguments.str()});
         });
     co_return read || read.error().status == 404 ? Checked<>() : read;
 }
 
 Job<> stored_bindings(Visit& visit, const TakeBinding& take) {
     std::vector<queue::Name> sources;
-    CO_TRY(co_await each_stored_exchange(visit, [&](const kv::Reply& item) {
-        if (Fields(item).number("bindings") > 0) sources.push_back(Fields(item).name());
+    CO_TRY(co_await each_stored_exchange(visit, [&](const api::ExchangeRow& row) {
+        if (row.bindings > 0) sources.push_back(queue::Name::of(row.name));
         return visit.hold(sizeof(queue::Name));
     }));
     for (const queue::Name& source : sources)
@@ -105,15 +104,13 @@ Job<Binding> named_binding(Visit& visit) {
     co_return exact ? *exact : *unescaped;
 }
 
-Words command_for(std::string verb, const Binding& binding) {
-    Words command{std::move(verb),
-                  binding.source.full().str(),
-                  binding.source.beside(binding.destination).str(),
-                  binding.routing_key,
-                  "ARGUMENTS",
-                  binding.arguments};
-    if (binding.is_to_exchange) command.emplace_back("EXCHANGE");
-    return command;
+template <typename Command>
+Command command_for(const Binding& binding) {
+    return {.source = binding.source.full(),
+            .destination = binding.source.beside(binding.destination),
+            .pattern = binding.routing_key,
+            .arguments = binding.arguments,
+            .is_exchange = binding.is_to_exchange};
 }
 
 TakeBinding into(Listing& listing) {
@@ -168,7 +165,7 @@ Job<Response> post_binding(Visit& visit) {
     Binding binding = CO_TRY(ends_in(visit));
     binding.routing_key = body.string("routing_key");
     binding.arguments = table_in(body, "arguments");
-    CO_TRY(co_await visit.run(command_for("EXCHANGE.BIND", binding)));
+    CO_TRY(co_await visit.run(command_for<api::ExchangeBind>(binding)));
     Response response = created_or_kept(true);
     response.headers = "Location: " + http::percent_encoded(binding.destination) + "/" +
                        http::percent_encoded(key_of(binding)) + "\r\n";
@@ -177,7 +174,7 @@ Job<Response> post_binding(Visit& visit) {
 
 Job<Response> delete_binding(Visit& visit) {
     const Binding binding = CO_TRY(co_await named_binding(visit));
-    const kv::Reply existed = CO_TRY(co_await visit.run(command_for("EXCHANGE.UNBIND", binding)));
+    const kv::Reply existed = CO_TRY(co_await visit.run(command_for<api::ExchangeUnbind>(binding)));
     if (existed.integer == 0)
         co_return bad_request(
             "JSON cannot express the arguments of this binding; unbind it over AMQP");

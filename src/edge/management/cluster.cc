@@ -166,7 +166,7 @@ Job<Response> check_alarms(Visit& visit) {
 
 // The read needs the leader of the queues, and a majority behind it.
 Job<Response> check_service(Visit& visit) {
-    const Checked<kv::Reply> read = co_await visit.read({"QUEUE.LIST", "COUNT", "1"});
+    const Checked<kv::Reply> read = co_await visit.read(api::QueueList{.count = 1});
     co_return read ? passed() : failed(read.error().reason);
 }
 

@@ -96,9 +96,8 @@ Job<ActiveConsumers> find_active(Visit& visit, const std::vector<Connection>& co
                     queues.push_back(consumer.queue.str());
                 if (visit.is_tired()) co_await visit.rest();
             }
-    CO_TRY(co_await describe_queues(visit, queues, [&active](const edge::Answer& info) {
-        const Fields queue(info.reply);
-        active[queue["name"].text] = static_cast<uint64_t>(queue.number("active_consumer"));
+    CO_TRY(co_await describe_queues(visit, queues, [&active](const DescribedQueue& queue) {
+        active[queue.name] = queue.active_consumer.value_or(0);
         return Checked<>();
     }));
     co_return active;

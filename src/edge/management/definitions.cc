@@ -93,11 +93,13 @@ bool is_usual_omission(const definitions::Entry& entry) {
 
 // A failure of the cluster ends the import, which can be repeated. A refusal only skips its entry.
 Job<> import_some(Visit& visit, std::span<definitions::Entry> entries, LeftOut& left_out) {
-    std::vector<Words> commands;
+    std::vector<resp::Request> commands;
     for (definitions::Entry& entry : entries) {
         if (entry.kind == "user" && is_tagged_administrator(visit, entry.name))
             definitions::follow_demotion(entry);
-        commands.push_back(std::move(entry.command));
+        resp::Request& command = commands.emplace_back();
+        for (const std::string& word : std::exchange(entry.command, {}))
+            command.push_back(Bytes::copy(word));
     }
     const std::vector<edge::Answer> answers = co_await visit.run_all(commands);
     for (size_t i = 0; i < answers.size(); ++i) {

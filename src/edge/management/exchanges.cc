@@ -16,22 +16,22 @@ json::Object built_in_row(std::string_view name, std::string_view type) {
     return row;
 }
 
-json::Object exchange_row(const Fields& exchange) {
+json::Object exchange_row(const api::ExchangeRow& exchange) {
     json::Object row;
-    row.add("name", exchange.name().local).add("type", exchange.text("type"));
-    for (const std::string_view flag : {"durable", "auto_delete", "internal"})
-        row.add(flag, exchange.flag(flag));
-    row.add("arguments", exchange.object("arguments"));
-    if (exchange.has("policy")) row.add("policy", exchange.text("policy"));
+    row.add("name", queue::Name::of(exchange.name).local).add("type", exchange.type.view());
+    row.add("durable", exchange.durable).add("auto_delete", exchange.auto_delete);
+    row.add("internal", exchange.internal).add("arguments", json::Raw{exchange.arguments.view()});
+    if (exchange.policy) row.add("policy", exchange.policy->view());
     return row;
 }
 
 }  // namespace
 
-Job<> each_stored_exchange(Visit& visit, Visit::Take take) {
-    co_return co_await visit.read_pages(
-        {"EXCHANGE.LIST", "PREFIX", visit.prefix()}, "name", [&](const kv::Reply& item) {
-            return visit.sees(Fields(item).name().host) ? take(item) : Checked<>();
+Job<> each_stored_exchange(Visit& visit, Take<api::ExchangeRow> take) {
+    co_return co_await visit.read_rows(
+        api::ExchangeList{visit.prefix()}, &api::ExchangeRow::name,
+        [&](const api::ExchangeRow& item) {
+            return visit.sees(queue::Name::of(item.name).host) ? take(item) : Checked<>();
         });
 }
 
@@ -47,9 +47,9 @@ Job<> each_exchange(Visit& visit, TakeRow take) {
             CO_TRY(take({host, std::string(name)}, built_in_row(name, type)));
         if (visit.is_tired()) co_await visit.rest();
     }
-    co_return co_await each_stored_exchange(visit, [&take](const kv::Reply& item) {
-        const queue::Name name = Fields(item).name();
-        return name.is_reserved() ? Checked<>() : take(name, exchange_row(Fields(item)));
+    co_return co_await each_stored_exchange(visit, [&take](const api::ExchangeRow& item) {
+        const queue::Name name = queue::Name::of(item.name);
+        return name.is_reserved() ? Checked<>() : take(name, exchange_row(item));
     });
 }
 
@@ -68,29 +68,31 @@ Job<Response> get_exchange(Visit& visit) {
             co_return single(visit, built_in_row(name, type).add("vhost", visit.vhost));
     const std::string name = visit.full_name(local);
     const kv::Reply first =
-        CO_TRY(co_await visit.read({"EXCHANGE.LIST", "PREFIX", name, "COUNT", "1"}));
-    if (first.items.empty() || Fields(first.items[0]).text("name") != name) co_return not_found();
-    co_return single(visit, exchange_row(Fields(first.items[0])).add("vhost", visit.vhost));
+        CO_TRY(co_await visit.read(api::ExchangeList{.prefix = name, .count = 1}));
+    const auto rows = kv::rows_from_reply<api::ExchangeRow>(first);
+    if (rows.empty() || rows[0].name.view() != name) co_return not_found();
+    co_return single(visit, exchange_row(rows[0]).add("vhost", visit.vhost));
 }
 
 Job<Response> put_exchange(Visit& visit) {
     const json::Value body = CO_TRY(visit.body());
     const std::string type = body.string("type");
-    Words command{"EXCHANGE.CREATE", visit.full_name(exchange_in(visit.names[0])),
-                  type.empty() ? "direct" : type, "ARGUMENTS", table_in(body, "arguments")};
-    if (!CO_TRY(flag_in(body, "durable"))) command.emplace_back("TRANSIENT");
-    if (CO_TRY(flag_in(body, "auto_delete"))) command.emplace_back("AUTODELETE");
-    if (CO_TRY(flag_in(body, "internal"))) command.emplace_back("INTERNAL");
-    const kv::Reply is_new = CO_TRY(co_await visit.run(std::move(command)));
+    api::ExchangeCreate command{.exchange = visit.full_name(exchange_in(visit.names[0])),
+                                .type = type.empty() ? "direct" : type,
+                                .arguments = table_in(body, "arguments")};
+    command.is_transient = !CO_TRY(flag_in(body, "durable"));
+    command.auto_delete = CO_TRY(flag_in(body, "auto_delete"));
+    command.is_internal = CO_TRY(flag_in(body, "internal"));
+    const kv::Reply is_new = CO_TRY(co_await visit.run(command));
     co_return created_or_kept(is_new.integer != 0);
 }
 
 Job<Response> delete_exchange(Visit& visit) {
     if (queue::Name{{}, visit.names[0]}.is_reserved())
         co_return not_authorised("Access refused: a built-in exchange cannot be deleted");
-    Words command{"EXCHANGE.DELETE", visit.full_name(visit.names[0])};
-    if (visit.parameter("if-unused") == "true") command.emplace_back("IFUNUSED");
-    const kv::Reply existed = CO_TRY(co_await visit.run(std::move(command)));
+    const api::ExchangeDelete command{.exchange = visit.full_name(visit.names[0]),
+                                      .if_unused = visit.parameter("if-unused") == "true"};
+    const kv::Reply existed = CO_TRY(co_await visit.run(command));
     if (existed.integer == 0) co_return not_found();
     co_return no_content();
 }

@@ -14,10 +14,12 @@ using TakeRow = std::function<Checked<>(const queue::Name&, json::Object)>;
 // queues.cc
 Handler list_queues, get_queue, put_queue, delete_queue, purge_queue;
 // Calls `take` with the statistics of each visible queue, as QUEUE.LIST gives them.
-Job<> each_queue(Visit& visit, Visit::Take take);
+Job<> each_queue(Visit& visit, Take<api::QueueRow> take);
+struct DescribedQueue : api::QueueDetails {
+    NodeId leader{};  // the node that has answered, if it is known
+};
 // Calls `take` with the answer to QUEUE.INFO for each of these queues that still exists.
-Job<> describe_queues(Visit& visit, const Words& names,
-                      std::function<Checked<>(const edge::Answer&)> take);
+Job<> describe_queues(Visit& visit, const Words& names, Take<DescribedQueue> take);
 Job<> export_queues(Visit& visit, TakeRow take);
 struct Totals {
     uint64_t queues = 0;
@@ -38,7 +40,7 @@ Handler publish_message, get_messages;
 // exchanges.cc
 Handler list_exchanges, get_exchange, put_exchange, delete_exchange;
 // Calls `take` with each visible exchange that has a record, as EXCHANGE.LIST gives it.
-Job<> each_stored_exchange(Visit& visit, Visit::Take take);
+Job<> each_stored_exchange(Visit& visit, Take<api::ExchangeRow> take);
 // Includes the built-in exchanges.
 Job<> each_exchange(Visit& visit, TakeRow take);
 // The path writes the default exchange as amq.default.

@@ -27,14 +27,13 @@ Checked<Getting> getting_in(const json::Value& body) {
                    mode == "reject_requeue_false", encoding == "base64"};
 }
 
-json::Object message_row(const Fields& message, const Getting& getting, int64_t left) {
-    const std::string_view whole = message.text("body"),
-                           payload = whole.substr(0, getting.truncate);
+json::Object message_row(const api::QueueMessage& message, const Getting& getting, int64_t left) {
+    const std::string_view payload = message.body.view().substr(0, getting.truncate);
     json::Object row;
-    row.add("payload_bytes", whole.size()).add("redelivered", message.number("deliveries") > 1);
-    row.add("exchange", message.text("exchange")).add("routing_key", message.text("routing_key"));
-    row.add("message_count", std::max<int64_t>(left, 0))
-        .add("properties", message.object("properties"));
+    row.add("payload_bytes", message.body.size()).add("redelivered", message.deliveries > 1);
+    row.add("exchange", message.exchange.view()).add("routing_key", message.routing_key.view());
+    row.add("message_count", std::max<int64_t>(left, 0));
+    row.add("properties", json::Raw{message.properties.view()});
     if (!getting.wants_base64 && json::is_utf8(payload))
         row.add("payload", payload).add("payload_encoding", "string");
     else
@@ -44,7 +43,7 @@ json::Object message_row(const Fields& message, const Getting& getting, int64_t 
 
 // A message that cannot be settled returns to its queue when its lease ends. The client still gets
 // the answer, because the other messages may be gone from the queue.
-port::Task<> settle(Visit& visit, const std::vector<Words>& commands) {
+port::Task<> settle(Visit& visit, std::vector<resp::Request> commands) {
     for (std::span rest(commands); !rest.empty();) {
         const auto some = rest.first(std::min(rest.size(), Visit::kAtOnce));
         rest = rest.subspan(some.size());
@@ -63,16 +62,13 @@ Job<Response> publish_message(Visit& visit) {
     if (body["payload"].kind != json::Value::Kind::String)
         co_return bad_request("payload_not_string");
     const Bytes& given = body["payload"].text;
-    auto payload = encoding == "string" ? given.str() : json::from_base64(given.view());
+    const auto payload = encoding == "string" ? given.str() : json::from_base64(given.view());
     if (!payload) co_return bad_request("the payload is not valid base64");
-    Words command{"EXCHANGE.PUBLISH",
-                  visit.full_name(exchange_in(visit.names[0])),
-                  body.string("routing_key"),
-                  "",
-                  "PROPERTIES",
-                  table_in(body, "properties")};
-    command[3] = std::move(*payload);
-    const kv::Reply queues = CO_TRY(co_await visit.run(std::move(command)));
+    const api::ExchangePublish command{.exchange = visit.full_name(exchange_in(visit.names[0])),
+                                       .routing_key = body.string("routing_key"),
+                                       .body = *payload,
+                                       .properties = table_in(body, "properties")};
+    const kv::Reply queues = CO_TRY(co_await visit.run(command));
     Response response =
         edge_http::json_response(json::Object().add("routed", queues.integer > 0).text());
     response.took_effect = true;
@@ -84,31 +80,37 @@ Job<Response> get_messages(Visit& visit) {
     const json::Value body = CO_TRY(visit.body());
     const Getting getting = CO_TRY(getting_in(body));
     const std::string name = visit.full_name(visit.names[0]);
-    const kv::Reply info = CO_TRY(co_await visit.read({"QUEUE.INFO", name}));
-    const Fields queue(info);
+    const kv::Reply info = CO_TRY(co_await visit.read(api::QueueInfo{name}));
+    const auto queue = kv::from_reply<api::QueueDetails>(info);
     // Without a place for dead letters, RabbitMQ drops a rejected message.
-    const bool buries =
-        getting.rejects && (queue.has("dead_letter_queue") || queue.has("dead_letter_exchange"));
+    const bool buries = getting.rejects && (queue.dead_letter_queue || queue.dead_letter_exchange);
     json::Array rows;
-    std::vector<Words> endings;
+    std::vector<resp::Request> endings;
     for (size_t bytes = 0; endings.size() < getting.count && bytes < kGetBytesMax;) {
         const uint64_t count = std::min<uint64_t>(getting.count - endings.size(), Visit::kAtOnce);
-        const Checked<kv::Reply> taken = co_await visit.run(
-            {"QUEUE.TAKE", name, "COUNT", std::to_string(count), "LEASE", "60000", "AMQP"});
+        const api::QueueTake take{
+            .queue = name, .count = count, .lease = Duration(seconds(60)), .is_amqp = true};
+        const Checked<kv::Reply> taken = co_await visit.run(take);
         if (!taken && endings.empty()) co_return std::unexpected(taken.error());
         if (!taken || taken->items.empty()) break;
         for (const kv::Reply& item : taken->items) {
-            const std::string receipt(Fields(item).text("receipt"));
-            endings.push_back(getting.requeues ? Words{"QUEUE.NACK", name, receipt, "UNTRIED"}
-                              : buries         ? Words{"QUEUE.NACK", name, receipt, "DEAD"}
-                                               : Words{"QUEUE.ACK", name, receipt});
-            rows.add(
-                message_row(Fields(item), getting, queue.number("ready") - std::ssize(endings)));
+            const auto message = kv::from_reply<api::QueueMessage>(item);
+            const std::string receipt = message.receipt.value_or(Bytes()).str();
+            if (getting.requeues)
+                endings.push_back(
+                    api::QueueNack{.queue = name, .receipt = receipt, .is_untried = true});
+            else if (buries)
+                endings.push_back(
+                    api::QueueNack{.queue = name, .receipt = receipt, .is_dead = true});
+            else
+                endings.push_back(api::QueueAck{name, receipt});
+            const int64_t left = static_cast<int64_t>(queue.ready) - std::ssize(endings);
+            rows.add(message_row(message, getting, left));
             bytes += item.content_bytes();
             if (visit.is_tired()) co_await visit.rest();
         }
     }
-    co_await settle(visit, endings);
+    co_await settle(visit, std::move(endings));
     Response response = edge_http::json_response(std::move(rows).text());
     response.took_effect = !getting.requeues;
     co_return response;

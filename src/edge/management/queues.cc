@@ -4,13 +4,14 @@
 namespace asterias::edge_management {
 namespace {
 
-Counts counts_in(const Fields& queue) {
-    return {queue.number("put"), queue.number("delivered"), queue.number("acked"),
-            queue.number("ready"), queue.number("unacked")};
+Counts counts_in(const api::QueueRow& queue) {
+    return {static_cast<int64_t>(queue.put), static_cast<int64_t>(queue.delivered),
+            static_cast<int64_t>(queue.acked), static_cast<int64_t>(queue.ready),
+            static_cast<int64_t>(queue.unacked)};
 }
 
-std::optional<PerSecond> observe(Visit& visit, const Fields& queue) {
-    return visit.shared.rates.observe(queue.text("name"), counts_in(queue), visit.gateway.now());
+std::optional<PerSecond> observe(Visit& visit, const api::QueueRow& queue) {
+    return visit.shared.rates.observe(queue.name.view(), counts_in(queue), visit.gateway.now());
 }
 
 void add_figure(json::Object& to, const std::string& name, int64_t count, bool has_rate,
@@ -19,48 +20,47 @@ void add_figure(json::Object& to, const std::string& name, int64_t count, bool h
     if (has_rate) to.add(name + "_details", json::Object().add("rate", json::Fixed{rate, 1}));
 }
 
-json::Object definition_of(const Fields& queue) {
+json::Object definition_of(const api::QueueDetails& queue) {
     json::Object row;
-    row.add("name", queue.name().local).add("durable", queue.flag("durable"));
-    row.add("auto_delete", queue.flag("auto_delete")).add("arguments", queue.object("arguments"));
+    row.add("name", queue::Name::of(queue.name).local).add("durable", queue.durable);
+    row.add("auto_delete", queue.auto_delete).add("arguments", json::Raw{queue.arguments.view()});
     return row;
 }
 
 // Every queue is replicated, but clients compare the type with the one that they have declared.
-std::string type_of(const Fields& queue) {
-    const std::string type = json::parse_or_null(queue.text("arguments")).string("x-queue-type");
+std::string type_of(const api::QueueDetails& queue) {
+    const std::string type = json::parse_or_null(queue.arguments.view()).string("x-queue-type");
     return type.empty() ? "classic" : type;
 }
 
-json::Object queue_row(const edge::Answer& info, const std::optional<PerSecond>& rates) {
-    const Fields queue(info.reply);
+json::Object queue_row(const DescribedQueue& queue, const std::optional<PerSecond>& rates) {
     json::Object row = definition_of(queue);
-    row.add("vhost", queue.name().host).add("type", type_of(queue));
-    row.add("exclusive", queue.flag("exclusive")).add("state", "running");
-    if (info.evidence.leader) row.add("node", node_name(info.evidence.leader.value));
-    for (const std::string_view name : {"policy", "operator_policy"})
-        if (queue.has(name)) row.add(name, queue.text(name));
-    row.add("effective_policy_definition", queue.object("effective_policy"));
-    row.add("consumers", queue.number("consumers")).merge(depths_of(counts_in(queue), rates));
-    row.add("messages_delayed", queue.number("delayed"));
-    row.add("message_bytes_ready", queue.number("bytes"));
+    row.add("vhost", queue::Name::of(queue.name).host).add("type", type_of(queue));
+    row.add("exclusive", queue.exclusive).add("state", "running");
+    if (queue.leader) row.add("node", node_name(queue.leader.value));
+    if (queue.policy) row.add("policy", queue.policy->view());
+    if (queue.operator_policy) row.add("operator_policy", queue.operator_policy->view());
+    row.add("effective_policy_definition", json::Raw{queue.effective_policy.view()});
+    row.add("consumers", queue.consumers).merge(depths_of(counts_in(queue), rates));
+    row.add("messages_delayed", queue.delayed).add("message_bytes_ready", queue.bytes);
     row.add("message_stats", stats_of(counts_in(queue), rates));
     return row;
 }
 
 }  // namespace
 
-Job<> describe_queues(Visit& visit, const Words& names,
-                      std::function<Checked<>(const edge::Answer&)> take) {
+Job<> describe_queues(Visit& visit, const Words& names, Take<DescribedQueue> take) {
     for (size_t first = 0; first < names.size(); first += Visit::kAtOnce) {
-        std::vector<Words> commands;
+        std::vector<resp::Request> commands;
         for (size_t i = first; i < std::min(first + Visit::kAtOnce, names.size()); ++i)
-            commands.push_back({"QUEUE.INFO", names[i]});
+            commands.push_back(api::QueueInfo{names[i]});
         const std::vector<edge::Answer> answers = co_await visit.read_all(commands);
         for (const edge::Answer& answer : answers) {
             if (errors::is(answer.reply, errors::NotFound)) continue;
             if (answer.failed()) co_return failure_of(answer.reply);
-            CO_TRY(take(answer));
+            const DescribedQueue queue{kv::from_reply<api::QueueDetails>(answer.reply),
+                                       answer.evidence.leader};
+            CO_TRY(take(queue));
             if (visit.is_tired()) co_await visit.rest();
         }
     }
@@ -91,10 +91,10 @@ bool wants_rates(const Visit& visit, const Listing& listing) {
            (listing.wants("message_stats") || listing.wants("_details"));
 }
 
-Job<> each_queue(Visit& visit, Visit::Take take) {
-    co_return co_await visit.read_pages(
-        {"QUEUE.LIST", "PREFIX", visit.prefix()}, "name", [&](const kv::Reply& item) {
-            const queue::Name name = Fields(item).name();
+Job<> each_queue(Visit& visit, Take<api::QueueRow> take) {
+    co_return co_await visit.read_rows(
+        api::QueueList{visit.prefix()}, &api::QueueRow::name, [&](const api::QueueRow& item) {
+            const queue::Name name = queue::Name::of(item.name);
             // The names of reply queues are the only protection of their replies.
             return visit.sees(name.host) && !name.is_for_replies() ? take(item) : Checked<>();
         });
@@ -104,12 +104,11 @@ Job<std::map<std::string, Totals>> totals_by_vhost(Visit& visit, bool wants_rate
     for (bool may_wait = wants_rates;; may_wait = false) {
         std::map<std::string, Totals> all;
         bool lacks_rates = false;
-        CO_TRY(co_await each_queue(visit, [&](const kv::Reply& item) {
-            const Fields queue(item);
+        CO_TRY(co_await each_queue(visit, [&](const api::QueueRow& queue) {
             const std::optional<PerSecond> rates = observe(visit, queue);
-            Totals& totals = all[queue.name().host];
+            Totals& totals = all[queue::Name::of(queue.name).host];
             ++totals.queues;
-            totals.consumers += queue.number("consumers");
+            totals.consumers += static_cast<int64_t>(queue.consumers);
             totals.counts += counts_in(queue);
             totals.rates += rates.value_or(PerSecond());
             lacks_rates |= !rates;
@@ -125,49 +124,48 @@ Job<Response> list_queues(Visit& visit) {
     Listing listing = CO_TRY(Listing::of(visit));
     Words names;
     bool lacks_rates = false;
-    CO_TRY(co_await each_queue(visit, [&](const kv::Reply& item) {
-        const Fields queue(item);
-        if (!listing.admit(queue.name().local)) return Checked<>();
+    CO_TRY(co_await each_queue(visit, [&](const api::QueueRow& queue) {
+        if (!listing.admit(queue::Name::of(queue.name).local)) return Checked<>();
         lacks_rates |= !observe(visit, queue);
-        return visit.hold(names.emplace_back(queue.text("name")).size());
+        return visit.hold(names.emplace_back(queue.name.view()).size());
     }));
     if (lacks_rates && wants_rates(visit, listing)) co_await visit.rest(Rates::kShortestSpan);
-    CO_TRY(co_await describe_queues(visit, names, [&](const edge::Answer& info) {
-        return listing.add(queue_row(info, observe(visit, Fields(info.reply))));
+    CO_TRY(co_await describe_queues(visit, names, [&](const DescribedQueue& queue) {
+        return listing.add(queue_row(queue, observe(visit, queue)));
     }));
     co_return co_await listing.finish();
 }
 
 Job<> export_queues(Visit& visit, TakeRow take) {
     Words names;
-    CO_TRY(co_await each_queue(visit, [&](const kv::Reply& item) {
-        return visit.hold(names.emplace_back(Fields(item).text("name")).size());
+    CO_TRY(co_await each_queue(visit, [&](const api::QueueRow& queue) {
+        return visit.hold(names.emplace_back(queue.name.view()).size());
     }));
-    co_return co_await describe_queues(visit, names, [&take](const edge::Answer& info) {
-        const Fields queue(info.reply);
-        if (queue.flag("exclusive") || queue.name().is_reserved()) return Checked<>();
-        return take(queue.name(), definition_of(queue).add("type", type_of(queue)));
+    co_return co_await describe_queues(visit, names, [&take](const DescribedQueue& queue) {
+        const queue::Name name = queue::Name::of(queue.name);
+        if (queue.exclusive || name.is_reserved()) return Checked<>();
+        return take(name, definition_of(queue).add("type", type_of(queue)));
     });
 }
 
 Job<Response> get_queue(Visit& visit) {
     const Listing listing = CO_TRY(Listing::of(visit));
     const Words names{visit.full_name(visit.names[0])};
-    std::optional<edge::Answer> info;
+    std::optional<DescribedQueue> info;
     std::optional<PerSecond> rates;
     for (bool may_wait = wants_rates(visit, listing);; may_wait = false) {
         info.reset();
-        CO_TRY(co_await describe_queues(visit, names, [&info](const edge::Answer& answer) {
-            info = answer;
+        CO_TRY(co_await describe_queues(visit, names, [&info](const DescribedQueue& queue) {
+            info = queue;
             return Checked<>();
         }));
         if (!info) co_return not_found();
-        rates = observe(visit, Fields(info->reply));
+        rates = observe(visit, *info);
         if (rates || !may_wait) break;
         co_await visit.rest(Rates::kShortestSpan);
     }
     json::Array consumers;
-    if (Fields(info->reply).number("consumers") > 0 && listing.wants("consumer_details"))
+    if (info->consumers > 0 && listing.wants("consumer_details"))
         consumers = CO_TRY(co_await consumers_of(visit, names[0]));
     co_return listing.single(queue_row(*info, rates).add("consumer_details", consumers));
 }
@@ -176,24 +174,24 @@ Job<Response> put_queue(Visit& visit) {
     const json::Value body = CO_TRY(visit.body());
     if (queue::Name{{}, visit.names[0]}.is_reserved())
         co_return not_authorised("Access refused: the prefix 'amq.' is reserved");
-    Words command{"QUEUE.CREATE", visit.full_name(visit.names[0]), "ARGUMENTS",
-                  table_in(body, "arguments")};
-    if (!CO_TRY(flag_in(body, "durable"))) command.emplace_back("TRANSIENT");
-    if (CO_TRY(flag_in(body, "auto_delete"))) command.emplace_back("AUTODELETE");
-    const kv::Reply is_new = CO_TRY(co_await visit.run(std::move(command)));
+    api::QueueCreate command{.queue = visit.full_name(visit.names[0]),
+                             .arguments = table_in(body, "arguments")};
+    command.is_transient = !CO_TRY(flag_in(body, "durable"));
+    command.auto_delete = CO_TRY(flag_in(body, "auto_delete"));
+    const kv::Reply is_new = CO_TRY(co_await visit.run(command));
     co_return created_or_kept(is_new.integer != 0);
 }
 
 Job<Response> delete_queue(Visit& visit) {
-    Words command{"QUEUE.DELETE", visit.full_name(visit.names[0])};
-    if (visit.parameter("if-unused") == "true") command.emplace_back("IFUNUSED");
-    if (visit.parameter("if-empty") == "true") command.emplace_back("IFEMPTY");
-    CO_TRY(co_await visit.run(std::move(command)));
+    const api::QueueDelete command{.queue = visit.full_name(visit.names[0]),
+                                   .if_unused = visit.parameter("if-unused") == "true",
+                                   .if_empty = visit.parameter("if-empty") == "true"};
+    CO_TRY(co_await visit.run(command));
     co_return no_content();
 }
 
 Job<Response> purge_queue(Visit& visit) {
-    CO_TRY(co_await visit.run({"QUEUE.PURGE", visit.full_name(visit.names[0])}));
+    CO_TRY(co_await visit.run(api::QueuePurge{visit.full_name(visit.names[0])}));
     co_return no_content();
 }
 

@@ -5,6 +5,7 @@
 #include "core/users/rabbitmq.h"
 #include "core/users/rules.h"
 #include "edge/management/handlers.h"
+#include "edge/shared/api.h"
 
 namespace asterias::edge_management {
 namespace {
@@ -142,41 +143,41 @@ Job<Response> put_user(Visit& visit) {
     const json::Value body = CO_TRY(visit.body());
     if (!body.has("tags")) co_return bad_request("tags_not_present");
     const edge::AccountPtr before = find_account(visit, visit.names[0]).value_or(nullptr);
-    Words command{"ACL", "SETUSER", visit.names[0], "resetpass", "resettags"};
-    if (!before) command.emplace_back("on");
+    api::Words rules{"resetpass", "resettags"};
+    if (!before) rules.emplace_back("on");
     const std::string password = body.string("password"), hash = body.string("password_hash");
     if (!password.empty() && !hash.empty())
         co_return bad_request("both_password_and_password_hash_are_provided");
-    if (!password.empty()) command.push_back(">" + password);
+    if (!password.empty()) rules.emplace_back(">" + password);
     if (!hash.empty()) {
         auto rule = users::rabbitmq_hash_rule(body.string("hashing_algorithm"), hash);
         if (!rule) co_return bad_request(rule.error().context);
-        command.push_back(std::move(*rule));
+        rules.emplace_back(*rule);
     }
     const Words tags = tags_in(body);
     for (const std::string& tag : tags)
-        command.push_back(users::tag_rule(tag));
+        rules.emplace_back(users::tag_rule(tag));
     // An administrator of RabbitMQ edits users, and so can obtain every right anyway.
     const bool administers = std::ranges::count(tags, kAdministrator) > 0;
     if (administers != (before && has_admin_role(before->user)))
-        command.emplace_back(administers ? "role=admin" : "-role=admin");
-    CO_TRY(co_await visit.run(std::move(command)));
+        rules.emplace_back(administers ? "role=admin" : "-role=admin");
+    CO_TRY(co_await visit.run(api::AclSetUser{visit.names[0], std::move(rules)}));
     co_return created_or_kept(!before);
 }
 
 Job<Response> delete_user(Visit& visit) {
     CO_TRY(find_account(visit, visit.names[0]));
-    CO_TRY(co_await visit.run({"ACL", "DELUSER", visit.names[0]}));
+    CO_TRY(co_await visit.run(api::AclDelUser{{visit.names[0]}}));
     co_return no_content();
 }
 
 Job<Response> delete_users(Visit& visit) {
     const json::Value body = CO_TRY(visit.body());
     CO_TRY(require(body, {"users"}));
-    Words command{"ACL", "DELUSER"};
+    api::AclDelUser command;
     for (const json::Value& name : body.array("users"))
-        command.push_back(name.text.str());
-    if (command.size() > 2) CO_TRY(co_await visit.run(std::move(command)));
+        command.users.emplace_back(name.text.view());
+    if (!command.users.empty()) CO_TRY(co_await visit.run(command));
     co_return no_content();
 }
 
@@ -223,7 +224,7 @@ Job<Response> put_permission(Visit& visit) {
         of_topics
             ? users::describe(users::TopicPermission{host, body.string("exchange"), write, read})
             : users::describe(users::Permission{host, body.string("configure"), write, read});
-    CO_TRY(co_await visit.run({"ACL", "SETUSER", name, rule}));
+    CO_TRY(co_await visit.run(api::AclSetUser{name, {rule}}));
     co_return created_or_kept(is_new);
 }
 
@@ -235,7 +236,7 @@ Job<Response> delete_permission(Visit& visit) {
     const std::string rule = is_about_topics(visit)
                                  ? users::topic_permission_removal(host, exchange)
                                  : users::permission_removal(host);
-    CO_TRY(co_await visit.run({"ACL", "SETUSER", visit.names[0], rule}));
+    CO_TRY(co_await visit.run(api::AclSetUser{visit.names[0], {rule}}));
     co_return no_content();
 }
 

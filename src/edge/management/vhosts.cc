@@ -25,25 +25,24 @@ Job<json::Object> vhost_row(Visit& visit, const std::string& host, const Totals&
 
 // Deletes what the virtual host contains now. Returns false if a connection still owns a queue.
 Job<bool> empty_vhost(Visit& visit) {
-    std::vector<Words> commands;
-    const auto deleting = [&](const char* verb) {
-        return [&visit, &commands, verb](const kv::Reply& item) {
-            const queue::Name name = Fields(item).name();
-            const bool is_built_in = name.is_reserved() && !Fields(item).has("ready");
-            if (!is_built_in) commands.push_back({verb, name.full().str()});
-            return visit.hold(item.content_bytes());
-        };
+    std::vector<resp::Request> commands;
+    const Take<api::QueueRow> delete_queue_row = [&](const api::QueueRow& row) {
+        commands.push_back(api::QueueDelete{queue::Name::of(row.name).full()});
+        return visit.hold(kv::to_reply(row).content_bytes());
     };
-    CO_TRY(co_await visit.read_pages({"QUEUE.LIST", "PREFIX", visit.prefix()}, "name",
-                                     deleting("QUEUE.DELETE")));
-    CO_TRY(co_await each_stored_exchange(visit, deleting("EXCHANGE.DELETE")));
+    CO_TRY(co_await visit.read_rows(api::QueueList{visit.prefix()}, &api::QueueRow::name,
+                                    delete_queue_row));
+    CO_TRY(co_await each_stored_exchange(visit, [&](const api::ExchangeRow& row) {
+        const queue::Name name = queue::Name::of(row.name);
+        if (!name.is_reserved()) commands.push_back(api::ExchangeDelete{name.full()});
+        return visit.hold(kv::to_reply(row).content_bytes());
+    }));
     for (const bool of_operator : {false, true})
-        CO_TRY(co_await each_policy(visit, of_operator,
-                                    [&](const queue::Name& name, const json::Object&) {
-                                        commands.push_back({"POLICY.DELETE", name.full().str()});
-                                        if (of_operator) commands.back().emplace_back("OPERATOR");
-                                        return Checked<>();
-                                    }));
+        CO_TRY(co_await each_policy(
+            visit, of_operator, [&](const queue::Name& name, const json::Object&) {
+                commands.push_back(api::PolicyDelete{name.full(), of_operator});
+                return Checked<>();
+            }));
     bool is_empty = true;
     for (std::span rest(commands); !rest.empty();) {
         const auto some = rest.first(std::min(rest.size(), Visit::kAtOnce));
@@ -65,7 +64,7 @@ Job<> check_vhost(Visit& visit, const std::string& host) {
     if (host == queue::kRootHost) co_return Checked<>();
     if (host.empty() || host.size() > queue::kNameBytesMax) co_return not_found();
     const Checked<kv::Reply> found =
-        co_await visit.read({"EXCHANGE.BINDINGS", queue::Name{host, ""}.full().str()});
+        co_await visit.read(api::ExchangeBindings{queue::Name{host, ""}.full()});
     if (found) co_return Checked<>();
     if (found.error().status != 404) co_return std::unexpected(found.error());
     co_return std::unexpected(Failure{404, "not_found", "vhost_not_found"});
@@ -73,9 +72,11 @@ Job<> check_vhost(Visit& visit, const std::string& host) {
 
 Job<Words> all_vhosts(Visit& visit) {
     Words hosts;
-    CO_TRY(co_await visit.read_pages({"VHOST.LIST"}, "", [&](const kv::Reply& name) {
-        return visit.hold(hosts.emplace_back(name.text.view()).size());
-    }));
+    const auto take = [&](const kv::Reply& name) -> Checked<Bytes> {
+        TRY(visit.hold(hosts.emplace_back(name.text.view()).size()));
+        return name.text;
+    };
+    CO_TRY(co_await visit.read_pages(api::VhostList{}, take));
     co_return hosts;
 }
 
@@ -83,7 +84,7 @@ Job<Words> all_vhosts(Visit& visit) {
 Job<json::Object> describe_vhost(Visit& visit, const std::string& host) {
     json::Value stored;
     if (is_finalized(visit.gateway)) {
-        const Checked<kv::Reply> reply = co_await visit.read({"VHOST.GETMETA", host});
+        const Checked<kv::Reply> reply = co_await visit.read(api::VhostGetMeta{host});
         if (!reply && reply.error().status != 404) co_return std::unexpected(reply.error());
         if (reply) stored = json::parse_or_null(reply->text.view());
     }
@@ -124,9 +125,9 @@ Job<Response> put_vhost(Visit& visit) {
         co_return bad_request("streams are not supported");
     const std::string metadata = metadata_of(body).text();
     const bool is_plain = metadata == metadata_of({}).text();
-    const kv::Reply is_new = CO_TRY(co_await visit.run({"VHOST.CREATE", host}));
+    const kv::Reply is_new = CO_TRY(co_await visit.run(api::VhostCreate{host}));
     if (!is_plain || (is_new.integer == 0 && is_finalized(visit.gateway)))
-        CO_TRY(co_await visit.run({"VHOST.SETMETA", host, is_plain ? "{}" : metadata}));
+        CO_TRY(co_await visit.run(api::VhostSetMeta{host, is_plain ? "{}" : metadata}));
     co_return created_or_kept(is_new.integer != 0);
 }
 
@@ -137,12 +138,12 @@ Job<Response> delete_vhost(Visit& visit) {
     const std::string host = visit.vhost.value_or("");
     if (host == queue::kRootHost) co_return bad_request("the vhost '/' cannot be deleted");
     const management::Query closing{.vhost = host, .closing = "vhost '" + host + "' is deleted"};
-    Checked<kv::Reply> deleted = co_await visit.run({"VHOST.DELETE", host});
+    Checked<kv::Reply> deleted = co_await visit.run(api::VhostDelete{host});
     for (int round = 0; !deleted && deleted.error().status == 400 && round < kRounds; ++round) {
         co_await visit.census(closing);
         const bool is_empty = CO_TRY(co_await empty_vhost(visit));
         if (!is_empty) co_await visit.rest(milliseconds(250));
-        deleted = co_await visit.run({"VHOST.DELETE", host});
+        deleted = co_await visit.run(api::VhostDelete{host});
     }
     CO_TRY(deleted);
     co_await visit.census(closing);

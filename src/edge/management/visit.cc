@@ -54,13 +54,6 @@ std::unexpected<Failure> failure_of(const kv::Reply& reply) {
     }
 }
 
-const kv::Reply& Fields::operator[](std::string_view name) const {
-    static const kv::Reply kMissing;
-    for (size_t i = 0; i + 1 < map_.items.size(); i += 2)
-        if (map_.items[i].text.view() == name) return map_.items[i + 1];
-    return kMissing;
-}
-
 Visit::Visit(Shared& common, edge_http::Request& asked)
     : shared(common),
       gateway(common.gateway),
@@ -90,16 +83,15 @@ Checked<json::Value> Visit::body() const {
 }
 
 // The gateway answers every call before it closes, and the door waits for its handlers.
-port::Task<std::vector<edge::Answer>> Visit::send(std::span<const Words> commands, edge::User as) {
+port::Task<std::vector<edge::Answer>> Visit::send(std::span<resp::Request> commands,
+                                                  edge::User as) {
     std::vector<edge::Answer> answers(commands.size());
     port::Signal ended(gateway.shard);
     size_t left = commands.size();
     request.has_run = true;
     for (size_t i = 0; i < commands.size(); ++i) {
         edge::Call call{.peer = request.peer, .door = "management", .user = as};
-        resp::Request& command = call.commands.emplace_back();
-        for (const std::string& word : commands[i])
-            command.push_back(Bytes::copy(word));
+        call.commands.push_back(std::move(commands[i]));
         gateway.run(std::move(call), [&answer = answers[i], &left, &ended](edge::Answer given) {
             answer = std::move(given);
             if (--left == 0) ended.notify();
@@ -112,39 +104,34 @@ port::Task<std::vector<edge::Answer>> Visit::send(std::span<const Words> command
     co_return answers;
 }
 
-port::Task<std::vector<edge::Answer>> Visit::run_all(std::span<const Words> commands) {
+port::Task<std::vector<edge::Answer>> Visit::run_all(std::span<resp::Request> commands) {
     return send(commands, user());
 }
 
-port::Task<std::vector<edge::Answer>> Visit::read_all(std::span<const Words> commands) {
+port::Task<std::vector<edge::Answer>> Visit::read_all(std::span<resp::Request> commands) {
     return send(commands, reader());
 }
 
-Job<kv::Reply> Visit::run(Words command) {
+Job<kv::Reply> Visit::run(resp::Request command) {
     std::vector<edge::Answer> answers = co_await run_all({&command, 1});
     co_return reply_in(std::move(answers[0]));
 }
 
-Job<kv::Reply> Visit::read(Words command) {
+Job<kv::Reply> Visit::read(resp::Request command) {
     std::vector<edge::Answer> answers = co_await read_all({&command, 1});
     co_return reply_in(std::move(answers[0]));
 }
 
 // Pages are small, because the leader builds each of them in one turn of its event loop.
-Job<> Visit::read_pages(Words command, std::string_view cursor, Take take) {
+Job<> Visit::read_pages(resp::Request list, std::function<Checked<Bytes>(const kv::Reply&)> take) {
     constexpr size_t kPageRows = 250;
-    command.insert(command.end(), {"COUNT", std::to_string(kPageRows)});
-    for (Words next = command;;) {
-        const kv::Reply page = CO_TRY(co_await read(std::move(next)));
+    for (api::Option after;;) {
+        const kv::Reply page = CO_TRY(co_await read(resp::page_request(list, kPageRows, after)));
         for (const kv::Reply& item : page.items) {
-            CO_TRY(take(item));
+            after = CO_TRY(take(item));
             if (is_tired()) co_await rest();
         }
         if (page.items.size() < kPageRows) co_return Checked<>();
-        const kv::Reply& last = page.items.back();
-        next = command;
-        next.emplace_back("AFTER");
-        next.emplace_back(cursor.empty() ? last.text.view() : Fields(last).text(cursor));
     }
 }
 

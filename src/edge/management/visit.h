@@ -12,6 +12,7 @@
 #include "edge/management/rates.h"
 #include "edge/management/standing.h"
 #include "edge/shared/gateway.h"
+#include "facet/queue/api.h"
 #include "facet/queue/names.h"
 #include "port/co_try.h"
 #include "wire/json/json.h"
@@ -43,25 +44,9 @@ inline Response created_or_kept(bool is_new) {
     return {.code = is_new ? 201 : 204, .took_effect = true};
 }
 
-// Reads a reply that is a map. A missing field reads as nil, an empty text or 0.
-class Fields {
-public:
-    explicit Fields(const kv::Reply& map) : map_(map) {}
-
-    const kv::Reply& operator[](std::string_view name) const;
-    std::string_view text(std::string_view name) const { return (*this)[name].text.view(); }
-    int64_t number(std::string_view name) const { return (*this)[name].integer; }
-    bool flag(std::string_view name) const { return number(name) != 0; }
-    bool has(std::string_view name) const { return (*this)[name].kind != kv::Reply::Kind::Nil; }
-    // For a field that holds a JSON object.
-    json::Raw object(std::string_view name) const { return {has(name) ? text(name) : "{}"}; }
-    queue::Name name(std::string_view field = "name") const {
-        return queue::Name::of((*this)[field].text);
-    }
-
-private:
-    const kv::Reply& map_;
-};
+// Receives one row of a list.
+template <typename Row>
+using Take = std::function<Checked<>(const Row&)>;
 
 // What the requests of one shard share.
 struct Shared {
@@ -87,15 +72,24 @@ public:
     // An empty body counts as an empty object.
     Checked<json::Value> body() const;
 
-    Job<kv::Reply> run(Words command);
-    Job<kv::Reply> read(Words command);
-    // These run a few dozen commands at once. An answer may be an error.
+    Job<kv::Reply> run(resp::Request command);
+    Job<kv::Reply> read(resp::Request command);
+    // These run a few dozen commands at once. They consume the commands, and an answer may be an
+    // error.
     static constexpr size_t kAtOnce = 64;
-    port::Task<std::vector<edge::Answer>> run_all(std::span<const Words> commands);
-    port::Task<std::vector<edge::Answer>> read_all(std::span<const Words> commands);
-    // Reads all pages of a list. `cursor` names the field for AFTER, or is empty for plain texts.
-    using Take = std::function<Checked<>(const kv::Reply&)>;
-    Job<> read_pages(Words command, std::string_view cursor, Take take);
+    port::Task<std::vector<edge::Answer>> run_all(std::span<resp::Request> commands);
+    port::Task<std::vector<edge::Answer>> read_all(std::span<resp::Request> commands);
+    // Reads all pages of a list. `take` returns the value of AFTER for the page behind its item.
+    Job<> read_pages(resp::Request list, std::function<Checked<Bytes>(const kv::Reply&)> take);
+    // The same for a list of maps. `cursor` is the field for AFTER.
+    template <typename Row>
+    Job<> read_rows(resp::Request list, Bytes Row::* cursor, std::type_identity_t<Take<Row>> take) {
+        return read_pages(std::move(list), [cursor, take](const kv::Reply& item) -> Checked<Bytes> {
+            const auto row = kv::from_reply<Row>(item);
+            TRY(take(row));
+            return row.*cursor;
+        });
+    }
     port::Task<Census> census(management::Query query, NodeId only = {});
 
     bool is_tired() const;
@@ -112,7 +106,7 @@ public:
     Words names;                   // the other variable parts of the path
 
 private:
-    port::Task<std::vector<edge::Answer>> send(std::span<const Words> commands, edge::User as);
+    port::Task<std::vector<edge::Answer>> send(std::span<resp::Request> commands, edge::User as);
     Instant stopwatch() const;
 
     Instant resumed_;
