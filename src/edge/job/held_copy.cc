@@ -1,6 +1,7 @@
 #include "edge/job/held_copy.h"
 
 #include "core/store/lease.h"
+#include "facet/names/api.h"
 #include "facet/names/claims.h"
 #include "facet/names/requests.h"
 
@@ -125,13 +126,14 @@ void HeldCopy::renew_service() {
         send_to_names(
             kv::lease_command(kv::Facet::Names, kv::LeaseStep::Renew,
                               Bytes::copy(names::timer_of(name_, instance_id(number_, ticket_)))));
-    std::vector<Bytes> words;
-    for (const std::string& word : std::initializer_list<std::string>{
-             name_, instance_id(number_, ticket_), options_.host, std::to_string(ports_[0]), "TTL",
-             std::to_string(options_.lease / milliseconds(1)), "ATTRIBUTE", "copy",
-             std::to_string(number_), "ATTRIBUTE", "node", std::to_string(gateway_.about.node)})
-        words.push_back(Bytes::copy(word));
-    kv::Command registration = names::command_of(names::Call::Register, std::move(words));
+    const api::ServiceRegister instance{
+        .service = name_,
+        .id = instance_id(number_, ticket_),
+        .address = options_.host,
+        .port = ports_[0],
+        .ttl = options_.lease,
+        .attribute = {{"copy", number_}, {"node", gateway_.about.node}}};
+    kv::Command registration = names::command_of(names::Call::Register, resp::values_of(instance));
     registration.number2 = names::kOwnsId;
     send_to_names(std::move(registration));
 }
@@ -139,8 +141,8 @@ void HeldCopy::renew_service() {
 // If this is lost, the instance ends with its lease.
 void HeldCopy::end_service() {
     if (!std::exchange(is_registered_, false)) return;
-    send_to_names(names::command_of(
-        names::Call::Deregister, {Bytes::copy(name_), Bytes::copy(instance_id(number_, ticket_))}));
+    const api::ServiceDeregister instance{name_, instance_id(number_, ticket_)};
+    send_to_names(names::command_of(names::Call::Deregister, resp::values_of(instance)));
 }
 
 void HeldCopy::on_started(std::vector<uint16_t> ports) {

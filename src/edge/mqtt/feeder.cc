@@ -3,6 +3,8 @@
 // fails if they are no longer the first, so each moves once, even if two nodes try.
 #include "edge/mqtt/holder.h"
 #include "edge/shared/worker.h"
+#include "facet/queue/api.h"
+#include "facet/topic_commands/api.h"
 #include "proto/trace/carrier.h"
 #include "wire/json/writer.h"
 
@@ -12,16 +14,17 @@ namespace {
 constexpr Duration kLeadLook = milliseconds(500);
 constexpr uint64_t kFedAtOnce = 128;
 
+resp::Request untraced_request_for(const mqtt::Feed& feed, const mqtt::Message& message) {
+    if (feed.queue.empty())
+        return api::TopicAppend{
+            .topic = feed.topic, .value = message.payload, .key = message.topic};
+    return api::QueuePut{.queue = feed.queue,
+                         .body = message.payload,
+                         .headers = json::Object().add("mqtt-topic", message.topic.view()).text()};
+}
+
 resp::Request request_for(const mqtt::Feed& feed, const mqtt::Message& message) {
-    const bool is_queue = !feed.queue.empty();
-    resp::Request request;
-    request.push_back(Bytes::literal(is_queue ? "QUEUE.PUT" : "TOPIC.APPEND"));
-    request.push_back(Bytes::copy(is_queue ? feed.queue : feed.topic));
-    request.push_back(message.payload);
-    request.push_back(Bytes::literal(is_queue ? "HEADERS" : "KEY"));
-    request.push_back(
-        is_queue ? Bytes::copy(json::Object().add("mqtt-topic", message.topic.view()).text())
-                 : message.topic);
+    resp::Request request = untraced_request_for(feed, message);
     const auto properties = mqtt::user_properties(message);
     trace::HeaderReader reader;
     for (const auto& [name, value] : properties)

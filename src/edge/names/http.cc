@@ -4,6 +4,8 @@
 #include <algorithm>
 
 #include "edge/http/api.h"
+#include "facet/flow/api.h"
+#include "facet/route/api.h"
 #include "port/sync.h"
 #include "wire/errors/kinds.h"
 
@@ -35,17 +37,22 @@ bool wants_queue(const Request& request) {
 
 resp::Request call_words(const Request& request, std::string_view service, std::string target,
                          bool is_queued) {
-    resp::Request words;
-    const auto add = [&words](const auto&... texts) { (words.push_back(Bytes::copy(texts)), ...); };
     if (request.target.contains('?')) target += '?' + request.query_text;
-    add(is_queued ? "FLOW.CALL" : "SERVICE.CALL", service, request.method, target, "BODY");
-    words.push_back(request.body);
+    api::Pairs headers;
     for (const auto& [name, value] : request.fields)
         if (!stays_here(request, name) && !(is_queued && name == "prefer"))
-            add("HEADER", name, value);
-    if (const auto timeout = request.header("asterias-timeout")) add("TIMEOUT", *timeout);
-    if (const auto key = request.header("idempotency-key"); key && is_queued) add("ID", *key);
-    return words;
+            headers.emplace_back(name, value);
+    const api::Option timeout = request.header("asterias-timeout");
+    if (!is_queued)
+        return api::ServiceCall{service,      request.method,     target,
+                                request.body, std::move(headers), timeout};
+    return api::FlowCall{service,
+                         request.method,
+                         target,
+                         request.body,
+                         std::move(headers),
+                         timeout,
+                         request.header("idempotency-key")};
 }
 
 Response call_refusal(const edge::Answer& answer) {

@@ -2,6 +2,8 @@
 
 #include "edge/shared/gateway.h"
 #include "edge/sql/limits.def"
+#include "facet/file_commands/api.h"
+#include "facet/names/api.h"
 #include "port/co_try.h"
 #include "service/names/view.h"
 #include "wire/json/writer.h"
@@ -102,9 +104,9 @@ port::Task<Result<Bytes>> Wal::fetch_rest(stream::WalPosition position, size_t b
         co_return fail(Errc::Limit, "too much WAL (sql-moment-bytes-max)");
     const std::string folder =
         sql::files_of(position.server) + std::to_string(position.generation) + "/tail/";
-    std::vector<std::vector<std::string>> commands;
+    std::vector<resp::Request> commands;
     for (const json::Value& piece : answer.array("pieces"))
-        commands.push_back({"FILE.GET", folder + piece.text.str()});
+        commands.push_back(api::FileGet{folder + piece.text.str()});
     const std::vector<Bytes> pieces = CO_TRY(co_await run(std::move(commands), deadline));
     std::string rest;
     for (const Bytes& piece : pieces)
@@ -196,24 +198,24 @@ port::Task<Result<>> Wal::open_servers() {
 port::Task<Result<>> Wal::set_closed(sql::Server server, uint64_t value) {
     server.settings["closed"] = std::to_string(value);
     if (value == 0) server.settings.erase("closed");
-    std::vector<std::vector<std::string>> commands(1);
-    commands[0] = {"SERVICE.REGISTER", sql::service_of_databases(server.name),
-                   sql::id_of_database(server.name), "127.0.0.1", "0"};
+    api::ServiceRegister registration{sql::service_of_databases(server.name),
+                                      sql::id_of_database(server.name), "127.0.0.1", 0};
     for (const auto& [name, text] : server.settings)
-        commands[0].insert(commands[0].end(), {"ATTRIBUTE", name, text});
+        registration.attribute.emplace_back(name, text);
+    std::vector<resp::Request> commands;
+    commands.push_back(registration);
     CO_TRY(co_await run(std::move(commands), shard_.clock().now() + kStepTime));
     co_return Result<>();
 }
 
-port::Task<Result<std::vector<Bytes>>> Wal::run(std::vector<std::vector<std::string>> commands,
+port::Task<Result<std::vector<Bytes>>> Wal::run(std::vector<resp::Request> commands,
                                                 Instant deadline) {
     if (!node_.gateway()) co_return fail(Errc::Unavailable, "this node is starting or stopping");
     const auto replies = std::make_shared<std::vector<std::optional<kv::Reply>>>(commands.size());
+    const std::string name = commands.empty() ? "" : commands[0][0].str();
     for (size_t i = 0; i < commands.size(); ++i) {
         edge::Call call{.door = "sql"};
-        resp::Request& words = call.commands.emplace_back();
-        for (const std::string& word : commands[i])
-            words.push_back(Bytes::copy(word));
+        call.commands.push_back(std::move(commands[i]));
         node_.gateway()->run(std::move(call),
                              [replies, i, self = anchor_.weak()](edge::Answer answer) {
                                  (*replies)[i] = std::move(answer.reply);
@@ -224,7 +226,7 @@ port::Task<Result<std::vector<Bytes>>> Wal::run(std::vector<std::vector<std::str
         return std::ranges::all_of(*replies, [](auto& reply) { return reply.has_value(); });
     };
     const bool is_in_time = co_await until(are_answered, deadline);
-    if (!is_in_time) co_return fail(Errc::Unavailable, commands[0][0] + " has not been answered");
+    if (!is_in_time) co_return fail(Errc::Unavailable, name + " has not been answered");
     std::vector<Bytes> texts;
     for (const auto& reply : *replies) {
         if (reply->kind == kv::Reply::Kind::Error)

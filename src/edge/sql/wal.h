@@ -13,6 +13,7 @@
 #include "edge/shared/lifetime.h"
 #include "facet/sql/servers.h"
 #include "port/sync.h"
+#include "proto/resp/request.h"
 #include "service/pubsub/messages.h"
 #include "service/stream/source.h"
 #include "wire/json/json.h"
@@ -63,7 +64,7 @@ private:
     // Returns false if the deadline comes first.
     port::Task<bool> until(std::function<bool()> holds, Instant deadline);
     // Runs the commands side by side. Errors: Unavailable, with the first error reply.
-    port::Task<Result<std::vector<Bytes>>> run(std::vector<std::vector<std::string>> commands,
+    port::Task<Result<std::vector<Bytes>>> run(std::vector<resp::Request> commands,
                                                Instant deadline);
     port::Task<Result<Bytes>> fetch_rest(stream::WalPosition position, size_t bytes_max,
                                          Instant deadline);
