@@ -1,5 +1,6 @@
 // The commands on locks, semaphores, barriers and elections.
 #include "core/store/fence.h"
+#include "facet/lock/api.h"
 #include "facet/lock/lock.h"
 
 namespace asterias::lock {
@@ -87,16 +88,15 @@ Reply leader(Store& store, const Request& request) {
     return map_of({{"token", std::move(token)}, {"value", Reply::bulk(holder.value)}});
 }
 
-// Describes holders or waiters without their lease IDs, because a lease ID is its owner's secret.
-Reply described(Store& store, const std::vector<Claim>& claims) {
-    Reply all = Reply::list();
+std::vector<api::LockClaim> described(Store& store, const std::vector<Claim>& claims) {
+    std::vector<api::LockClaim> all;
     for (const Claim& claim : claims) {
-        const int64_t age_ms = std::max<int64_t>(0, store.run().context.now_ms - claim.since_ms);
-        all.items.push_back(map_of({{"label", Reply::bulk(store.lease(claim.lease).value().label)},
-                                    {"mode", word_of(claim.mode)},
-                                    {"value", Reply::bulk(claim.value)},
-                                    {"token", token_reply(store, claim.token)},
-                                    {"age_ms", Reply::number(age_ms)}}));
+        all.push_back(
+            {.label = store.lease(claim.lease).value().label,
+             .mode = word_of(claim.mode).text,
+             .value = claim.value,
+             .age_ms = std::max<int64_t>(0, store.run().context.now_ms - claim.since_ms)});
+        if (claim.token) all.back().token = token_reply(store, claim.token).text;
     }
     return all;
 }
@@ -104,13 +104,13 @@ Reply described(Store& store, const std::vector<Claim>& claims) {
 Reply summary(Store& store, const Bytes& name, size_t claims_shown) {
     Lock lock(store, name);
     if (!lock.exists()) return Reply::nil();
-    return map_of({{"name", Reply::bulk(name)},
-                   {"mode", word_of(lock.head().mode)},
-                   {"limit", number_of(lock.head().limit)},
-                   {"holding", number_of(lock.head().holders)},
-                   {"waiting", number_of(lock.head().waiters)},
-                   {"holders", described(store, lock.holders(claims_shown))},
-                   {"waiters", described(store, lock.waiters(claims_shown))}});
+    return kv::to_reply(api::LockRow{.name = name,
+                                     .mode = word_of(lock.head().mode).text,
+                                     .limit = lock.head().limit,
+                                     .holding = lock.head().holders,
+                                     .waiting = lock.head().waiters,
+                                     .holders = described(store, lock.holders(claims_shown)),
+                                     .waiters = described(store, lock.waiters(claims_shown))});
 }
 
 Reply describe(Store& store, const Request& request) {

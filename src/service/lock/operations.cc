@@ -2,7 +2,7 @@
 
 #include "base/text.h"
 #include "core/site/phase.h"
-#include "core/store/reply/map.h"
+#include "facet/lock/api.h"
 #include "facet/lock/requests.h"
 #include "service/cluster/access.h"
 
@@ -23,23 +23,19 @@ port::Task<Result<kv::Reply>> ask_locks(ClusterAccess& access, lock::Call call,
     co_return co_await access.ask_facet(std::move(command));
 }
 
+std::vector<admin::Lock::Claim> claims_in(const std::vector<api::LockClaim>& claims) {
+    std::vector<admin::Lock::Claim> all;
+    all.reserve(claims.size());
+    for (const api::LockClaim& one : claims)
+        all.push_back({one.label.str(), one.mode.str(), one.value.str(),
+                       one.token.value_or(Bytes()).str(), static_cast<uint64_t>(one.age_ms)});
+    return all;
+}
+
 admin::Lock lock_in(const kv::Reply& reply) {
-    const auto text = [](const kv::Reply& map, const char* name) {
-        return member_of(map, name).text.str();
-    };
-    const auto number = [](const kv::Reply& map, const char* name) {
-        return static_cast<uint64_t>(member_of(map, name).integer);
-    };
-    const auto claims = [&](const char* name) {
-        std::vector<admin::Lock::Claim> all;
-        for (const kv::Reply& one : member_of(reply, name).items)
-            all.push_back({text(one, "label"), text(one, "mode"), text(one, "value"),
-                           text(one, "token"), number(one, "age_ms")});
-        return all;
-    };
-    return {text(reply, "name"),      text(reply, "mode"),      number(reply, "limit"),
-            number(reply, "holding"), number(reply, "waiting"), claims("holders"),
-            claims("waiters")};
+    const auto row = kv::from_reply<api::LockRow>(reply);
+    return {row.name.str(),         row.mode.str(),        row.limit, row.holding, row.waiting,
+            claims_in(row.holders), claims_in(row.waiters)};
 }
 
 // Waiters with a value are candidates in an election, and are expected to wait.
