@@ -25,12 +25,6 @@ constexpr std::string_view kNoConditions =
     "the key at the same time, so it takes no If-Match, and no If-None-Match for a write. Keep "
     "such keys in a keyspace of the mode cp";
 
-edge::Call call_of(resp::Request command) {
-    edge::Call call;
-    call.commands.push_back(std::move(command));
-    return call;
-}
-
 // Appends an ETag header to `headers`, and returns a view of the tag inside that string.
 std::string_view add_tag(std::string& headers, const std::string& cluster, int64_t version) {
     constexpr std::string_view kName = "ETag: ", kEnd = "\r\n";
@@ -61,17 +55,18 @@ Response changed() {
                    "requires; read it again");
 }
 
-// Adds the request's preconditions to the call. Returns an error response if they are invalid.
+// Adds the request's preconditions to the call, and for a PUT to its command. Returns an error
+// response if they are invalid.
 std::optional<Response> add_conditions(const std::string& cluster, const Request& request,
-                                       edge::Call& call) {
+                                       edge::Call& call, api::Set& set) {
     const auto same = request.header("if-match"), other = request.header("if-none-match");
     const bool put = request.method == "PUT";
     if (other && request.changes()) {
         if (!put || other != "*" || same)
             return problem(400, "ERR a write takes If-Match, or for PUT If-None-Match: *");
-        call.commands[0].push_back(Bytes::literal("NX"));
+        set.nx = true;
     }
-    if (same == "*" && put) call.commands[0].push_back(Bytes::literal("XX"));
+    set.xx = same == "*" && put;
     if (!same || same == "*") return std::nullopt;
     if (same->contains(',')) return problem(400, "ERR If-Match takes one ETag, or *");
     call.if_version = version_of(cluster, *same);
@@ -123,21 +118,26 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
     if (refusal) co_return std::move(*refusal);
     if (put && request.header("content-range"))
         co_return problem(400, "ERR PUT replaces the whole value; to change a part, use SETRANGE");
-    api::Option lifetime;
+    const api::Word name = *key;
+    api::Set set{name, put ? std::exchange(request.body, {}) : Bytes()};
     if (const auto ttl = request.query.find("ttl"); ttl != request.query.end()) {
         if (http::number_of(ttl->second).value_or(0) == 0)
             co_return problem(400, "ERR ttl takes whole seconds from 1, not '" + ttl->second + "'");
-        lifetime = ttl->second;
+        set.ex = ttl->second;
     }
-    edge::Call call = put       ? call_of(api::Set{*key, std::exchange(request.body, {}), lifetime})
-                      : deletes ? call_of(api::Del{*key})
-                                : call_of(api::Get{*key});
+    edge::Call call;
     call.wants_version = true;
     const bool has_condition =
         request.header("if-match") || (request.changes() && request.header("if-none-match"));
     if (has_condition && calls.gateway().is_of_ap(*key)) co_return problem(422, kNoConditions);
-    refusal = add_conditions(calls.cluster(), request, call);
+    refusal = add_conditions(calls.cluster(), request, call, set);
     if (refusal) co_return std::move(*refusal);
+    if (put)
+        call.commands.push_back(set);
+    else if (deletes)
+        call.commands.push_back(api::Del{name});
+    else
+        call.commands.push_back(api::Get{name});
 
     const edge::Answer answer = co_await calls.run(request, std::move(call));
     if (answer.failed()) co_return response_of(answer);
@@ -173,7 +173,8 @@ port::Task<Response> list_keys(Calls& calls, Request& request) {
     for (int i = 0; i < kScansOfPage && found < limit && keys.text().size() < kPageBytesGoal; ++i) {
         api::Scan scan{.cursor = cursor, .match = pattern, .count = limit - found};
         if (!query["type"].empty()) scan.type = query["type"];
-        edge::Call call = call_of(scan);
+        edge::Call call;
+        call.commands.push_back(scan);
         call.keeps_cursor = i == 0;  // so that the client can ask for this page again
         const edge::Answer answer = co_await calls.run(request, std::move(call));
         if (answer.failed()) co_return response_of(answer);

@@ -18,8 +18,8 @@ struct Get {
 struct Set {
     Word key, value;
     Option ex{};
-    bool keep_ttl = false;
-    REQUEST_FIELDS(Set, key, value, ex, keep_ttl)
+    bool nx = false, xx = false, keep_ttl = false;
+    REQUEST_FIELDS(Set, key, value, ex, nx, xx, keep_ttl)
 };
 
 struct Del {
