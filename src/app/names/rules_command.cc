@@ -7,8 +7,8 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/text_file.h"
-#include "client/reply_map.h"
 #include "edge/shared/limits.def"
+#include "facet/names/api.h"
 #include "facet/route/requests.h"
 #include "wire/json/document.h"
 
@@ -184,8 +184,8 @@ private:
     }
 
     Or<> drain() {
-        if (part_of(TRY(ask({"SERVICE.FIND", "ID", key_.second, "ALL"})), "instances")
-                .items.empty())
+        const resp::Value found = TRY(ask({"SERVICE.FIND", "ID", key_.second, "ALL"}));
+        if (kv::from_reply<api::InstancePage<>>(found).instances.empty())
             return caller_.fail(kCheckFailed, "there is no instance with the ID " + key_.second +
                                                   "; asterias service find NAME shows the IDs");
         const bool is_new = TRY(ask(set_words(key_, json::parse_or_null("{}")))).integer == 1;

@@ -13,6 +13,7 @@
 #include "client/keys.h"
 #include "client/link.h"
 #include "client/reply_map.h"
+#include "facet/names/api.h"
 #include "facet/names/requests.h"
 
 namespace asterias::app {
@@ -33,22 +34,20 @@ json::Object object_in(const resp::Value& map) {
     });
 }
 
-std::vector<std::string> instance_row(const resp::Value& one) {
-    const port::Address address{text_in(one, "address"),
-                                static_cast<uint16_t>(part_of(one, "port").integer)};
-    const std::string reason = text_in(one, "reason");
+std::vector<std::string> instance_row(const resp::Value& reply) {
+    const auto one = kv::from_reply<api::InstanceRow>(reply);
+    const port::Address address{one.address, one.port};
     std::string attributes;
-    const auto& pairs = part_of(one, "attributes").items;
-    for (size_t i = 0; i + 1 < pairs.size(); i += 2)
-        attributes += (i ? ", " : "") + pairs[i].text.str() + "=" + shown(pairs[i + 1].text.view());
-    return {text_in(one, "id"), text_in(one, "name"), address.describe(),
-            text_in(one, "health") + (reason.empty() ? "" : ": " + shown(reason)), attributes};
+    for (const auto& [name, value] : one.attributes.texts())
+        attributes += (attributes.empty() ? "" : ", ") + name + "=" + shown(value);
+    return {one.id, one.name, address.describe(),
+            one.health + (one.reason ? ": " + shown(*one.reason) : ""), attributes};
 }
 
-std::vector<std::string> service_row(const resp::Value& one) {
-    if (const std::string link = text_in(one, "link"); !link.empty())
-        return {text_in(one, "name"), "", "", link};
-    return {text_in(one, "name"), text_in(one, "instances"), text_in(one, "healthy"), ""};
+std::vector<std::string> service_row(const resp::Value& reply) {
+    const auto one = kv::from_reply<api::ServiceRow>(reply);
+    if (one.link) return {one.name, "", "", *one.link};
+    return {one.name, std::to_string(one.instances), std::to_string(one.healthy), ""};
 }
 
 // Returns the canonical form of the host, because an IPv6 address has many spellings.
@@ -137,11 +136,13 @@ private:
             const Replied page = ask(words);
             if (!page) return caller_.fail(page.error(), link_.trouble);
             if (page->is_error()) return refused(*page);
-            for (const resp::Value& one : part_of(*page, what).items)
+            const auto listed = kv::from_reply<api::ServicePage<resp::Value>>(*page);
+            const auto found = kv::from_reply<api::InstancePage<resp::Value>>(*page);
+            for (const resp::Value& one : lists ? listed.services : found.instances)
                 options_.json ? void(all.add(object_in(one)))
                               : rows.push_back(lists ? service_row(one) : instance_row(one));
-            is_stale |= part_of(*page, "stale").integer != 0;
-            after = text_in(*page, "next");
+            is_stale |= lists ? listed.stale : found.stale;
+            after = (lists ? listed.next : found.next).value_or("");
         } while (!after.empty());
         const bool is_empty = all.empty() && rows.size() == 1;
         if (options_.json)
@@ -180,11 +181,11 @@ private:
             if (!page && (is_first_ || page.error() == kRefused))
                 return caller_.fail(page.error(), link_.trouble);
             if (page) {
-                cursor = text_in(*page, "cursor");
-                take(*page);
+                const auto changes = kv::from_reply<api::InstanceChanges<resp::Value>>(*page);
+                cursor = changes.cursor;
+                take(changes);
                 if (std::fflush(stdout) != 0) return kFailed;
-                if (options_.values.contains("--stale") || !part_of(*page, "stale").integer)
-                    continue;
+                if (options_.values.contains("--stale") || !changes.stale) continue;
                 link_.trouble = "the node follows no leader";
             }
             if (std::exchange(told, link_.trouble) != link_.trouble)
@@ -198,18 +199,19 @@ private:
     bool has_enough() const { return options_.count && changes_ >= options_.count; }
 
     // After a reset the node resends all instances, and only those that differ are printed.
-    void take(const resp::Value& page) {
-        if (part_of(page, "reset").integer)
+    void take(const api::InstanceChanges<resp::Value>& page) {
+        if (page.reset)
             for (const auto& [id, one] : seen_)
                 unconfirmed_.insert(id);
-        for (const resp::Value& one : part_of(page, "instances").items) {
-            const std::string id = text_in(one, "id"), text = object_in(one).text();
+        for (const resp::Value& one : page.instances) {
+            const std::string id = kv::from_reply<api::InstanceRow>(one).id,
+                              text = object_in(one).text();
             unconfirmed_.erase(id);
             if (std::exchange(seen_[id], text) != text) say(is_first_ ? "is" : "put", id, &one);
         }
-        for (const resp::Value& id : part_of(page, "gone").items)
-            if (seen_.erase(id.text.str())) say("gone", id.text.str(), nullptr);
-        if (part_of(page, "more").integer) return;
+        for (const std::string& id : page.gone)
+            if (seen_.erase(id)) say("gone", id, nullptr);
+        if (page.more) return;
         for (const std::string& id : std::exchange(unconfirmed_, {}))
             if (seen_.erase(id)) say("gone", id, nullptr);
         if (std::exchange(is_first_, false) && options_.json)

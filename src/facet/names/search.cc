@@ -4,6 +4,7 @@
 #include <queue>
 
 #include "base/hash.h"
+#include "facet/names/api.h"
 
 namespace asterias::names {
 namespace {
@@ -12,53 +13,34 @@ using By = Search::By;
 
 constexpr size_t kMergedMost = 1024;  // sets of one index; with more, another index is walked
 
-kv::Reply text_reply(std::string_view text) { return kv::Reply::bulk(Bytes::copy(text)); }
-kv::Reply count_reply(uint64_t count) { return kv::Reply::number(static_cast<int64_t>(count)); }
-kv::Reply text_or_nil(std::string_view text) {
-    return text.empty() ? kv::Reply() : text_reply(text);
+using InstanceRows = std::vector<api::InstanceRow>;
+
+std::optional<std::string> text_or_nil(std::string_view text) {
+    return text.empty() ? std::nullopt : std::optional<std::string>(text);
 }
 
-// The names are literals.
-template <typename... Values>
-kv::Reply map_reply(std::pair<const char*, Values>&&... fields) {
-    kv::Reply map = kv::Reply::list(kv::Reply::Kind::Map);
-    map.items.reserve(2 * sizeof...(fields));
-    ((map.items.push_back(kv::Reply::bulk(Bytes::literal(fields.first))),
-      map.items.push_back(std::move(fields.second))),
-     ...);
-    return map;
-}
-std::pair<const char*, kv::Reply> field(const char* name, kv::Reply value) {
-    return {name, std::move(value)};
-}
-
-kv::Reply reply_of(const Check& check) {
-    if (check.kind == Check::Kind::None) return {};
-    return map_reply(field("kind", text_reply(check.kind == Check::Kind::Tcp ? "tcp" : "http")),
-                     field("path", text_or_nil(check.path)), field("port", count_reply(check.port)),
-                     field("every_ms", count_reply(check.every_ms)),
-                     field("timeout_ms", count_reply(check.timeout_ms)),
-                     field("failures", count_reply(check.failures)));
-}
-
-kv::Reply reply_of(const Instance& one) {
-    kv::Reply attributes = kv::Reply::list(kv::Reply::Kind::Map);
+api::InstanceRow instance_row_of(const Instance& one) {
+    api::InstanceRow row{.id = one.id,
+                         .name = one.service,
+                         .address = one.address_text(),
+                         .port = one.port,
+                         .weight = one.weight,
+                         .health = std::string(name_of(one.health)),
+                         .reason = text_or_nil(one.reason),
+                         .ttl_ms = one.ttl_ms};
     for (const auto& [name, value] : one.attributes) {
-        attributes.items.push_back(text_reply(name));
-        attributes.items.push_back(text_reply(value));
+        row.attributes.emplace_back(Bytes::copy(name));
+        row.attributes.emplace_back(Bytes::copy(value));
     }
-    kv::Reply reply = map_reply(
-        field("id", text_reply(one.id)), field("name", text_reply(one.service)),
-        field("address", text_reply(one.address_text())), field("port", count_reply(one.port)),
-        field("weight", count_reply(one.weight)), field("attributes", std::move(attributes)),
-        field("health", text_reply(name_of(one.health))), field("reason", text_or_nil(one.reason)),
-        field("ttl_ms", count_reply(one.ttl_ms)), field("check", reply_of(one.check)));
-    if (one.tags.empty()) return reply;
-    reply.items.push_back(text_reply("tags"));
-    kv::Reply& tags = reply.items.emplace_back(kv::Reply::list());
-    for (const std::string& tag : one.tags)
-        tags.items.push_back(text_reply(tag));
-    return reply;
+    if (const Check& check = one.check; check.kind != Check::Kind::None)
+        row.check = api::InstanceCheck{.kind = check.kind == Check::Kind::Tcp ? "tcp" : "http",
+                                       .path = text_or_nil(check.path),
+                                       .port = check.port,
+                                       .every_ms = check.every_ms,
+                                       .timeout_ms = check.timeout_ms,
+                                       .failures = check.failures};
+    if (!one.tags.empty()) row.tags = one.tags;
+    return row;
 }
 
 // Disjoint sets of instances.
@@ -94,10 +76,10 @@ public:
     }
 
     // Adds the next results to `found`. Returns the ID behind which more may follow, or nothing.
-    std::string page(std::string_view after, kv::Reply& found) const {
+    std::string page(std::string_view after, InstanceRows& found) const {
         if (search_.by == By::Id) {
             const InstancePtr one = directory_.instance(target());
-            if (matches(one.get()) && one->id > after) found.items.push_back(reply_of(*one));
+            if (matches(one.get()) && one->id > after) found.push_back(instance_row_of(*one));
             return {};
         }
         using Walk = std::pair<Instances::const_iterator, Instances::const_iterator>;
@@ -114,8 +96,8 @@ public:
             walks.pop();
             const Instance& one = **at;
             if (++at != end) walks.emplace(at, end);
-            if (matches(&one)) found.items.push_back(reply_of(one));
-            const bool is_full = found.items.size() == search_.count || looked >= looked_most();
+            if (matches(&one)) found.push_back(instance_row_of(one));
+            const bool is_full = found.size() == search_.count || looked >= looked_most();
             if (is_full && !walks.empty() && (!asked_.may_read || asked_.may_read(one.service)))
                 return one.id;
         }
@@ -208,8 +190,8 @@ struct Cursor {
 };
 
 // Reports the present state of each instance that a change has concerned.
-void add_changes(const Searching& asked, const Finder& finder, Cursor& cursor, kv::Reply& found,
-                 kv::Reply& gone) {
+void add_changes(const Searching& asked, const Finder& finder, Cursor& cursor, InstanceRows& found,
+                 std::vector<std::string>& gone) {
     const Directory& directory = asked.directory;
     const uint64_t end = std::min(directory.next_change(), cursor.change + finder.looked_most());
     std::set<std::string_view> told;
@@ -219,9 +201,9 @@ void add_changes(const Searching& asked, const Finder& finder, Cursor& cursor, k
         const std::string& id = change.either().id;
         if (!told.insert(id).second) continue;
         if (const InstancePtr now = directory.instance(id); finder.matches(now.get()))
-            found.items.push_back(reply_of(*now));
+            found.push_back(instance_row_of(*now));
         else
-            gone.items.push_back(text_reply(id));
+            gone.push_back(id);
     }
 }
 
@@ -237,29 +219,27 @@ kv::Reply list_services(const Searching& asked) {
     const auto has_more = [&] {
         return at != services.end() && at->first.starts_with(search.text);
     };
-    kv::Reply found = kv::Reply::list();
+    std::vector<api::ServiceRow> found;
     std::string next;
     for (size_t looked = 1; has_more() && next.empty(); ++looked) {
         const auto& [name, service] = *at++;
         if (asked.may_read && !asked.may_read(name)) continue;
         if (search.by == By::Nothing || is_under(name, search.text))
-            found.items.push_back(map_reply(field("name", text_reply(name)),
-                                            field("link", text_or_nil(service.link)),
-                                            field("instances", count_reply(service.all.size())),
-                                            field("healthy", count_reply(service.healthy.size()))));
-        if ((found.items.size() == search.count || looked >= kLookedMax) && has_more()) next = name;
+            found.push_back({.name = name,
+                             .link = text_or_nil(service.link),
+                             .instances = service.all.size(),
+                             .healthy = service.healthy.size()});
+        if ((found.size() == search.count || looked >= kLookedMax) && has_more()) next = name;
     }
-    return map_reply(field("services", std::move(found)), field("next", text_or_nil(next)),
-                     field("stale", count_reply(asked.is_stale)));
+    return kv::to_reply(api::ServicePage<>{std::move(found), text_or_nil(next), asked.is_stale});
 }
 
 kv::Reply find_instances(const Searching& asked) {
     const Finder finder(asked);
     if (finder.is_loop()) return kv::Reply::error(kLinkLoop);
-    kv::Reply found = kv::Reply::list();
+    InstanceRows found;
     const std::string next = finder.page(asked.search.after, found);
-    return map_reply(field("instances", std::move(found)), field("next", text_or_nil(next)),
-                     field("stale", count_reply(asked.is_stale)));
+    return kv::to_reply(api::InstancePage<>{std::move(found), text_or_nil(next), asked.is_stale});
 }
 
 bool can_continue(const Searching& asked, uint64_t quiet_until) {
@@ -270,25 +250,27 @@ Watched watch_instances(const Searching& asked, uint64_t quiet_until) {
     const Finder finder(asked);
     if (finder.is_loop()) return {kv::Reply::error(kLinkLoop)};
     Cursor cursor(asked, finder, quiet_until);
-    kv::Reply found = kv::Reply::list(), gone = kv::Reply::list();
+    InstanceRows found;
+    std::vector<std::string> gone;
     const bool is_paging = cursor.is_reset || !cursor.after.empty();
     if (is_paging)
         cursor.after = finder.page(cursor.after, found);
     else
         add_changes(asked, finder, cursor, found, gone);
     const bool has_more = !cursor.after.empty() || cursor.change < asked.directory.next_change();
-    Watched watched{
-        .reply = {},
-        .is_news = is_paging || has_more || !found.items.empty() || !gone.items.empty()};
+    Watched watched{.reply = {},
+                    .is_news = is_paging || has_more || !found.empty() || !gone.empty()};
     watched.next_change = asked.directory.next_change();
     // Instances can hide a link above their name, so a search through links depends on them all.
     const Search& search = asked.search;
     if (search.by == By::Id) watched.topic = topic_of_id(search.text);
     if (search.by == By::Name && finder.target() == search.text) watched.topic = search.text;
-    watched.reply = map_reply(
-        field("cursor", text_reply(cursor.text())), field("reset", count_reply(cursor.is_reset)),
-        field("instances", std::move(found)), field("gone", std::move(gone)),
-        field("more", count_reply(has_more)), field("stale", count_reply(asked.is_stale)));
+    watched.reply = kv::to_reply(api::InstanceChanges<>{.cursor = cursor.text(),
+                                                        .reset = cursor.is_reset,
+                                                        .instances = std::move(found),
+                                                        .gone = std::move(gone),
+                                                        .more = has_more,
+                                                        .stale = asked.is_stale});
     return watched;
 }
 

@@ -8,7 +8,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/endpoints.h"
-#include "client/reply_map.h"
+#include "facet/names/api.h"
 #include "tool/sql/order.h"
 #include "wire/admin/status.h"
 
@@ -25,18 +25,15 @@ Result<Servers> read_servers(app::RetryingLink& link) {
     do {
         app::RespClient::Command command{"service.find", "UNDER", "sql"};
         if (!after.empty()) command.insert(command.end(), {"AFTER", after});
-        const resp::Value page = TRY(link.ask(command));
-        for (const resp::Value& found : app::part_of(page, "instances").items) {
-            names::Instance one{
-                app::text_in(found, "id"), app::text_in(found, "name"),
-                names::Ip::parse(app::text_in(found, "address")).value_or(names::Ip()),
-                static_cast<uint16_t>(app::part_of(found, "port").integer)};
-            const auto& words = app::part_of(found, "attributes").items;
-            for (size_t i = 0; i + 1 < words.size(); i += 2)
-                one.attributes.emplace_back(words[i].text.str(), words[i + 1].text.str());
+        const resp::Value reply = TRY(link.ask(command));
+        const auto page = kv::from_reply<api::InstancePage<>>(reply);
+        for (const api::InstanceRow& found : page.instances) {
+            names::Instance one{found.id, found.name,
+                                names::Ip::parse(found.address).value_or(names::Ip()), found.port};
+            one.attributes = found.attributes.texts();
             directory.apply(std::move(one));
         }
-        after = app::text_in(page, "next");
+        after = page.next.value_or("");
     } while (!after.empty());
     return Servers(directory);
 }

@@ -1,9 +1,9 @@
 #include "tool/uplink/courier.h"
 
-#include "client/reply_map.h"
 #include "facet/all/translate.h"
 #include "facet/queue/limits.def"
 #include "facet/topic/calls.h"
+#include "facet/topic_commands/api.h"
 #include "facet/topic_commands/requests.h"
 #include "port/co_try.h"
 #include "wire/errors/kinds.h"
@@ -177,8 +177,7 @@ port::Task<Result<uint64_t>> Courier::choose_partition(Spool::Key key,
         const Words question{"TOPIC.INFO", lines_[key.line].name};
         auto answered = co_await servers().call(question);
         const resp::Value info = CO_TRY(answered);
-        lines_[key.line].partitions =
-            std::max(1, static_cast<int32_t>(app::part_of(info, "partitions").integer));
+        lines_[key.line].partitions = std::max(1, kv::from_reply<api::TopicRow>(info).partitions);
         lines_[key.line].partitions_at = now() + seconds(5);
     }
     const int32_t count = lines_[key.line].partitions;

@@ -1,15 +1,12 @@
 #include "tool/uplink/name_cache.h"
 
-#include "client/reply_map.h"
+#include "facet/names/api.h"
 #include "port/co_try.h"
 #include "port/disk.h"
 #include "wire/members.h"
 
 namespace asterias::agent {
 namespace {
-
-using app::part_of;
-using app::text_in;
 
 constexpr const char* kNamesFile = "names";
 constexpr Duration kLinksEvery = seconds(5), kSaveEvery = seconds(5);
@@ -20,20 +17,16 @@ struct SavedNames {
 };
 
 // As far as DNS shows it.
-names::Instance instance_in(const resp::Value& reply) {
-    names::Instance one{
-        .id = text_in(reply, "id"),
-        .service = text_in(reply, "name"),
-        .address = names::Ip::parse(text_in(reply, "address")).value_or(names::Ip{}),
-        .port = static_cast<uint16_t>(part_of(reply, "port").integer),
-        .weight = static_cast<uint16_t>(part_of(reply, "weight").integer)};
-    if (!one.address.is_unicast()) one.host = text_in(reply, "address");
-    for (const resp::Value& tag : part_of(reply, "tags").items)
-        one.tags.push_back(tag.text.str());
-    if (text_in(reply, "health") != "passing") one.health = names::Health::Failing;
-    const auto& attributes = part_of(reply, "attributes").items;
-    for (size_t i = 0; i + 1 < attributes.size(); i += 2)
-        one.attributes.emplace_back(attributes[i].text.str(), attributes[i + 1].text.str());
+names::Instance instance_in(const api::InstanceRow& row) {
+    names::Instance one{.id = row.id,
+                        .service = row.name,
+                        .address = names::Ip::parse(row.address).value_or(names::Ip{}),
+                        .port = row.port,
+                        .weight = row.weight};
+    if (!one.address.is_unicast()) one.host = row.address;
+    if (row.tags) one.tags = *row.tags;
+    if (row.health != "passing") one.health = names::Health::Failing;
+    one.attributes = row.attributes.texts();
     return one;
 }
 
@@ -83,7 +76,8 @@ port::Task<Result<void>> NameCache::round() {
 port::Task<Result<resp::Value>> NameCache::ask(Words command) {
     command.insert(command.end(), {"COUNT", "1000"});
     auto page = co_await servers().call(std::move(command));
-    if (!page || part_of(*page, "stale").integer == 0) co_return page;
+    // The replies of SERVICE.LIST and SERVICE.WATCH both have this field.
+    if (!page || !kv::from_reply<api::ServicePage<>>(*page).stale) co_return page;
     servers().pass_on();
     co_return fail(Errc::Unavailable, "the node follows no leader");
 }
@@ -95,18 +89,18 @@ port::Task<Result<void>> NameCache::follow_instances() {
         Words command{"SERVICE.WATCH", "ALL", "WAIT", "2000"};
         if (!cursor.empty()) command.insert(command.end(), {"CURSOR", cursor});
         auto answered = co_await ask(std::move(command));
-        const resp::Value page = CO_TRY(answered);
-        if (part_of(page, "reset").integer != 0)
+        const resp::Value reply = CO_TRY(answered);
+        const auto page = kv::from_reply<api::InstanceChanges<>>(reply);
+        if (page.reset)
             for (const names::Instance* one : copy_.directory.instances())
                 unconfirmed.insert(one->id);
-        for (const resp::Value& id : part_of(page, "gone").items)
-            unconfirmed.insert(id.text.str());
-        for (const resp::Value& one : part_of(page, "instances").items) {
-            unconfirmed.erase(text_in(one, "id"));
+        unconfirmed.insert(page.gone.begin(), page.gone.end());
+        for (const api::InstanceRow& one : page.instances) {
+            unconfirmed.erase(one.id);
             apply(names::encode(instance_in(one)));
         }
-        cursor = text_in(page, "cursor");
-        has_more = part_of(page, "more").integer != 0;
+        cursor = page.cursor;
+        has_more = page.more;
     }
     for (const std::string& id : unconfirmed)
         apply(names::encode(names::Gone{id}));
@@ -121,10 +115,11 @@ port::Task<Result<void>> NameCache::follow_links() {
         if (!service.link.empty()) links[name] = "";
     for (Words command{"SERVICE.LIST"}; !command.back().empty();) {
         auto answered = co_await ask(command);
-        const resp::Value page = CO_TRY(answered);
-        for (const resp::Value& one : part_of(page, "services").items)
-            if (!part_of(one, "link").is_null()) links[text_in(one, "name")] = text_in(one, "link");
-        command = {"SERVICE.LIST", "AFTER", text_in(page, "next")};
+        const resp::Value reply = CO_TRY(answered);
+        const auto page = kv::from_reply<api::ServicePage<>>(reply);
+        for (const api::ServiceRow& one : page.services)
+            if (one.link) links[one.name] = *one.link;
+        command = {"SERVICE.LIST", "AFTER", page.next.value_or("")};
     }
     for (const auto& [name, target] : links)
         apply(names::encode(names::Link{name, target}));

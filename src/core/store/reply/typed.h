@@ -1,8 +1,8 @@
 // core/store/reply/typed.h: a reply that is a map, as a struct. The command writes its reply from
-// the struct and the caller reads the reply into it, so the compiler checks the names on both sides.
-// 1. The fields have the names of the members, in the order of REPLY_FIELDS. Clients depend on both.
-// 2. A bool is written as 0 or 1, an empty optional as nil, and a vector as an array. An empty IfSet
-//    is left out. A member that is a Reply is passed on as it is.
+// the struct and the caller reads the reply into it, so the compiler checks the names of both.
+// 1. The fields have the names of the members, in the order of REPLY_FIELDS. Clients see both.
+// 2. A bool is written as 0 or 1, an empty optional as nil, and a vector as an array. An empty
+//    IfSet is left out. A member that is a Reply is passed on as it is.
 // 3. Older and newer nodes answer, too: a field that is missing or nil keeps its default, and an
 //    unknown field is ignored. An error reply has no fields.
 // Threading: pure functions.
@@ -38,7 +38,16 @@ struct IfSet : std::optional<T> {
 
 // Names and values in turn. RESP2 sends both kinds as a flat array.
 template <Reply::Kind kind>
-struct Alternating : std::vector<std::optional<Bytes>> {};
+struct Alternating : std::vector<std::optional<Bytes>> {
+    // Returns the names with their values, in which nil is an empty text.
+    std::vector<std::pair<std::string, std::string>> texts() const {
+        std::vector<std::pair<std::string, std::string>> all;
+        all.reserve(size() / 2);
+        for (size_t i = 0; i + 1 < size(); i += 2)
+            all.emplace_back(at(i).value_or(Bytes()).str(), at(i + 1).value_or(Bytes()).str());
+        return all;
+    }
+};
 
 template <typename T>
 Reply to_reply(T value);
