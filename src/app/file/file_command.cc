@@ -7,61 +7,50 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/reply_map.h"
+#include "facet/file_commands/api.h"
 
 namespace asterias::app {
 namespace {
 
 // A node of an earlier version sends no such field.
-std::string versioning_in(const resp::Value& bucket) {
-    const std::string state = text_in(bucket, "versioning");
-    return state.empty() ? "off" : state;
+std::string versioning_in(const api::BucketRow& bucket) {
+    return bucket.versioning.empty() ? "off" : bucket.versioning;
 }
 
-std::string versioning_text(const resp::Value& bucket) {
+std::string versioning_text(const api::BucketRow& bucket) {
     const std::string state = versioning_in(bucket);
     if (state == "off") return "-";
-    const auto figure = [&bucket](const char* name) {
-        return static_cast<uint64_t>(part_of(bucket, name).integer);
-    };
-    return (figure("object_lock") ? "object lock" : state) + ", " +
-           count_text(figure("old_versions"), "old version") + " of " +
-           size_text(figure("old_bytes"));
+    return (bucket.object_lock ? "object lock" : state) + ", " +
+           count_text(bucket.old_versions, "old version") + " of " + size_text(bucket.old_bytes);
 }
 
-std::string event_name_in(const resp::Value& name) { return name.text.str(); }
-
-json::Object notification_object(const resp::Value& rule) {
-    json::Object object;
-    for (const char* name : {"id", "prefix", "suffix", "kind", "target"})
-        object.merge(bytes_field(name, text_in(rule, name)));
-    return object.add("events", json::Array::of(part_of(rule, "events").items, event_name_in));
+json::Object notification_object(const api::NotificationRow& rule) {
+    json::Object object = bytes_field("id", rule.id);
+    object.merge(bytes_field("prefix", rule.prefix)).merge(bytes_field("suffix", rule.suffix));
+    object.merge(bytes_field("kind", rule.kind)).merge(bytes_field("target", rule.target));
+    return object.add("events", json::Array::of(rule.events));
 }
 
-void print_notifications(const resp::Value& buckets) {
+void print_notifications(const std::vector<api::BucketRow>& buckets) {
     std::vector<std::vector<std::string>> rows{{"notification", "files", "events", "target"}};
-    for (const resp::Value& bucket : buckets.items)
-        for (const resp::Value& rule : part_of(bucket, "notifications").items)
-            rows.push_back({shown(text_in(rule, "id")),
-                            shown(text_in(rule, "prefix") + "*" + text_in(rule, "suffix")),
-                            join_text(part_of(rule, "events").items, ", ", event_name_in),
-                            text_in(rule, "kind") + " " + shown(text_in(rule, "target"))});
+    for (const api::BucketRow& bucket : buckets)
+        for (const api::NotificationRow& rule : bucket.notifications)
+            rows.push_back({shown(rule.id), shown(rule.prefix + "*" + rule.suffix),
+                            join_text(rule.events, ", "), rule.kind + " " + shown(rule.target)});
     if (rows.size() > 1) std::printf("\n%s", table_text(rows).c_str());
 }
 
-json::Object bucket_object(const resp::Value& bucket) {
-    const auto rule_object = [](const resp::Value& rule) {
-        return bytes_field("prefix", text_in(rule, "prefix"))
-            .merge(bytes_field("queue", text_in(rule, "queue")));
+json::Object bucket_object(const api::BucketRow& bucket) {
+    const auto rule_object = [](const api::ArrivalRow& rule) {
+        return bytes_field("prefix", rule.prefix).merge(bytes_field("queue", rule.queue));
     };
-    json::Object object = bytes_field("name", text_in(bucket, "name"));
-    for (const char* figure :
-         {"files", "bytes", "created_ms", "old_versions", "old_bytes", "delete_markers"})
-        object.add(figure, part_of(bucket, figure).integer);
-    object.add("versioning", versioning_in(bucket))
-        .add("object_lock", part_of(bucket, "object_lock").integer != 0);
-    object.add("notifications",
-               json::Array::of(part_of(bucket, "notifications").items, notification_object));
-    return object.add("arrivals", json::Array::of(part_of(bucket, "arrivals").items, rule_object));
+    json::Object object = bytes_field("name", bucket.name);
+    object.add("files", bucket.files).add("bytes", bucket.bytes);
+    object.add("created_ms", bucket.created_ms).add("old_versions", bucket.old_versions);
+    object.add("old_bytes", bucket.old_bytes).add("delete_markers", bucket.delete_markers);
+    object.add("versioning", versioning_in(bucket)).add("object_lock", bucket.object_lock);
+    object.add("notifications", json::Array::of(bucket.notifications, notification_object));
+    return object.add("arrivals", json::Array::of(bucket.arrivals, rule_object));
 }
 
 Result<> list_buckets(FileClient& client, const FileOptions& options) {
@@ -69,14 +58,13 @@ Result<> list_buckets(FileClient& client, const FileOptions& options) {
         {"bucket", "files", "size", "arrivals", "versioning"}};
     json::Array objects;
     const auto ask = [&client](const auto& words) { return client.link().ask(words); };
-    const resp::Value all = TRY(all_pages({"FILE.BUCKETS"}, "name", 0, ask));
-    for (const resp::Value& bucket : all.items) {
+    const resp::Value listed = TRY(all_pages({"FILE.BUCKETS"}, "name", 0, ask));
+    const auto all = kv::rows_from_reply<api::BucketRow>(listed);
+    for (const api::BucketRow& bucket : all) {
         std::string rules;
-        for (const resp::Value& rule : part_of(bucket, "arrivals").items)
-            rules += (rules.empty() ? "" : ", ") + shown(text_in(rule, "prefix")) + " to " +
-                     shown(text_in(rule, "queue"));
-        rows.push_back({text_in(bucket, "name"), text_in(bucket, "files"),
-                        size_text(static_cast<uint64_t>(part_of(bucket, "bytes").integer)),
+        for (const api::ArrivalRow& rule : bucket.arrivals)
+            rules += (rules.empty() ? "" : ", ") + shown(rule.prefix) + " to " + shown(rule.queue);
+        rows.push_back({bucket.name, std::to_string(bucket.files), size_text(bucket.bytes),
                         rules.empty() ? "-" : rules, versioning_text(bucket)});
         objects.add(bucket_object(bucket));
     }

@@ -1,1 +1,2 @@
-module(COLD DEPS base wire/errors wire/json proto/s3 client client/console client/files)
+module(COLD DEPS base wire/errors wire/json proto/s3 client client/console client/files
+                 facet/file_commands)

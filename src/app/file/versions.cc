@@ -6,7 +6,7 @@
 #include "app/file/commands.h"
 #include "base/units/units.h"
 #include "client/console/text.h"
-#include "client/reply_map.h"
+#include "facet/file_commands/api.h"
 #include "proto/s3/dates.h"
 
 namespace asterias::app {
@@ -20,12 +20,14 @@ struct ListedVersion {
     int64_t retain_until_ms = 0;
 };
 
-ListedVersion listed_version_in(const resp::Value& row) {
-    const auto is_set = [&row](const char* name) { return part_of(row, name).integer != 0; };
-    ListedVersion version{file_info_in(row),         is_set("latest"),
-                          is_set("delete_marker"),   is_set("legal_hold"),
-                          text_in(row, "retention"), part_of(row, "retain_until_ms").integer};
-    version.file.version_id = text_in(row, "version_id");
+ListedVersion listed_version_in(const api::FileVersionRow& row) {
+    ListedVersion version{{row.path, row.bytes, row.modified_ms, row.etag, row.version},
+                          row.latest,
+                          row.delete_marker,
+                          row.legal_hold,
+                          row.retention.value_or(""),
+                          row.retain_until_ms};
+    version.file.version_id = row.version_id.value_or("");
     return version;
 }
 
@@ -41,20 +43,21 @@ Result<> visit_versions(FileClient& client, const std::string& prefix, Reach rea
         RespClient::Command command{"FILE.VERSIONS", prefix, "AFTER", after};
         if (!after_id.empty()) command.insert(command.end(), {"VERSIONID", after_id});
         if (reach != Reach::Folder) command.emplace_back("RECURSIVE");
-        const resp::Value page = TRY(client.ask(std::move(command)));
-        const auto& folders = part_of(page, "folders").items;
+        const resp::Value reply = TRY(client.ask(std::move(command)));
+        const auto page = kv::from_reply<api::FileVersionPage>(reply);
+        const auto& folders = page.folders;
         auto folder = folders.begin();
-        for (const resp::Value& row : part_of(page, "versions").items) {
+        for (const api::FileVersionRow& row : page.versions) {
             const ListedVersion version = listed_version_in(row);
             if (reach == Reach::File && version.file.path != prefix) return {};
-            for (; folder != folders.end() && folder->text.view() < version.file.path; ++folder)
-                TRY(visit({{.path = folder->text.str(), .is_folder = true}}));
+            for (; folder != folders.end() && *folder < version.file.path; ++folder)
+                TRY(visit({{.path = *folder, .is_folder = true}}));
             TRY(visit(version));
         }
         for (; folder != folders.end(); ++folder)
-            TRY(visit({{.path = folder->text.str(), .is_folder = true}}));
-        after = text_in(page, "next");
-        after_id = text_in(page, "next_version_id");
+            TRY(visit({{.path = *folder, .is_folder = true}}));
+        after = page.next.value_or("");
+        after_id = page.next_version_id.value_or("");
     } while (!after.empty());
     return {};
 }
@@ -245,7 +248,7 @@ Result<> restore_files(FileClient& client, const FileOptions& options) {
     std::optional<int64_t> at_ms;
     if (!options.at.empty()) at_ms = TRY(restore_time_in(options.at));
     const resp::Value first = TRY(client.ask({"FILE.VERSIONS", path, "COUNT", "1"}));
-    if (text_in(first, "versioning") != "enabled")
+    if (kv::from_reply<api::FileVersionPage>(first).versioning != "enabled")
         return fail(Errc::Conflict,
                     "versioning is not enabled for this bucket, so a restore could destroy the "
                     "current files. Enable it with asterias file bucket set");

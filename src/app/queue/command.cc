@@ -8,6 +8,7 @@
 #include "client/console/text.h"
 #include "client/keys.h"
 #include "client/reply_map.h"
+#include "facet/queue/api.h"
 #include "facet/queue/requests.h"
 
 namespace asterias::app {
@@ -44,7 +45,7 @@ json::Object queue_object_in(const resp::Value& map) {
 std::string cell_of(const resp::Value& map, std::string_view field) {
     const resp::Value& value = part_of(map, field);
     if (value.is_null()) return "none";
-    if (field == "oldest_ms" && part_of(map, "ready").integer == 0) return "-";
+    if (field == "oldest_ms" && kv::from_reply<api::QueueRow>(map).ready == 0) return "-";
     if (field == "oldest_ms" || field == "age_ms" || field == "held_ms")
         return span_text(value.integer);
     if (field.ends_with("bytes")) return size_text(static_cast<uint64_t>(value.integer));
@@ -52,9 +53,9 @@ std::string cell_of(const resp::Value& map, std::string_view field) {
         return cut(shown(value.text.view().substr(0, 2 * kBodyColumns)), kBodyColumns);
     if (field != "history") return shown(text_in(map, field));
     std::string text;
-    for (const resp::Value& death : value.items)
-        text += (text.empty() ? "" : ", ") + text_in(death, "reason") + " in " +
-                shown(text_in(death, "queue")) + " (" + text_in(death, "count") + ")";
+    for (const api::QueueDeath& death : kv::rows_from_reply<api::QueueDeath>(value))
+        text += (text.empty() ? "" : ", ") + death.reason.str() + " in " +
+                shown(death.queue.view()) + " (" + std::to_string(death.count) + ")";
     return text.empty() ? "-" : text;
 }
 
@@ -206,9 +207,9 @@ private:
         const Replied taken = ask(words, Effect::Changes);
         if (!taken) return taken.error();
         QueueWords ack{"queue.ack", name()};
-        for (const resp::Value& message : taken->items) {
-            const std::string& receipt = ack.emplace_back(text_in(message, "receipt"));
-            const std::string_view body = part_of(message, "body").text.view();
+        for (const api::QueueMessage& message : kv::rows_from_reply<api::QueueMessage>(*taken)) {
+            const std::string& receipt = ack.emplace_back(message.receipt.value_or(Bytes()).str());
+            const std::string_view body = message.body.view();
             if (options_.json) continue;
             if (!has("--ack"))
                 has("--raw") ? std::fprintf(stderr, "%s\n", receipt.c_str())
@@ -236,11 +237,10 @@ private:
     int retry() {
         const Replied info = ask({"queue.info", name()}, Effect::Reads);
         if (!info) return info.error();
-        const uint64_t wanted = std::min(static_cast<uint64_t>(part_of(*info, "ready").integer),
-                                         number("--count", UINT64_MAX));
-        const std::string dead = text_in(*info, "dead_letter_queue");
-        if (!part_of(*info, "has_dead_letters").integer && !dead.empty() &&
-            part_of(*info, "dead").integer > 0)
+        const auto details = kv::from_reply<api::QueueDetails>(*info);
+        const uint64_t wanted = std::min(details.ready, number("--count", UINT64_MAX));
+        const std::string dead = details.dead_letter_queue.value_or(Bytes()).str();
+        if (!details.has_dead_letters && !dead.empty() && details.dead > 0)
             caller_.tell("the dead letters of " + shown(name()) + " are in " + shown(dead) +
                          "; name that queue to send them back");
         uint64_t sent = 0;

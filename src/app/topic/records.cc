@@ -10,6 +10,7 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/reply_map.h"
+#include "facet/topic_commands/api.h"
 #include "facet/topic_commands/requests.h"
 #include "wire/errors/kinds.h"
 
@@ -88,6 +89,9 @@ int append_lines(TopicSession& session) {
     return kDone;
 }
 
+// The records stay replies, because --json prints all their fields.
+using ReadPage = api::TopicPage<resp::Value>;
+
 class RecordReader {
 public:
     RecordReader(TopicSession& session, std::string position)
@@ -98,7 +102,7 @@ public:
 private:
     Replied next_page(uint64_t count, uint64_t wait_ms);
     void print(const resp::Value& record) const;
-    Replied commit(const resp::Value& page);
+    Replied commit(const ReadPage& page);
 
     TopicSession& session_;
     std::string position_;
@@ -127,17 +131,19 @@ Replied RecordReader::next_page(uint64_t count, uint64_t wait_ms) {
 
 void RecordReader::print(const resp::Value& record) const {
     if (session_.options.json) return print_json(topic_object_in(record));
-    const std::string value = text_in(record, "value");
-    const std::string line = session_.has("--values")
-                                 ? value
-                                 : text_in(record, "partition") + "\t" + text_in(record, "offset") +
-                                       "\t" + shown(text_in(record, "key")) + "\t" + shown(value);
+    const auto read = kv::from_reply<api::TopicRecord>(record);
+    const std::string key = read.key.value_or(Bytes()).str(),
+                      value = read.value.value_or(Bytes()).str();
+    const std::string line = session_.has("--values") ? value
+                                                      : std::to_string(read.partition) + "\t" +
+                                                            std::to_string(read.offset) + "\t" +
+                                                            shown(key) + "\t" + shown(value);
     std::fwrite(line.data(), 1, line.size(), stdout);
     std::fputc('\n', stdout);
 }
 
-Replied RecordReader::commit(const resp::Value& page) {
-    const std::string cursor = text_in(page, "cursor"), committed = text_in(page, "committed");
+Replied RecordReader::commit(const ReadPage& page) {
+    const std::string cursor = page.cursor, committed = page.committed.value_or("");
     if (!session_.has("--group") || cursor == committed) return resp::Value();
     return session_.ask(
         {"topic.commit", session_.text("name"), session_.text("--group"), cursor, "IF", committed},
@@ -152,11 +158,12 @@ int RecordReader::run() {
     for (bool is_first = true, has_waited = false; printed < wanted; is_first = false) {
         const uint64_t first_wait = printed == 0 && !has_waited ? session_.number("--wait", 0) : 0;
         const uint64_t wait_ms = is_first ? 0 : follows ? kFollowWaitMs : first_wait;
-        const Replied page =
+        const Replied reply =
             next_page(std::min<uint64_t>(wanted - printed, topic_commands::kCountMax), wait_ms);
-        if (!page) return page.error();
+        if (!reply) return reply.error();
+        const auto page = kv::from_reply<ReadPage>(*reply);
         has_waited |= wait_ms > 0;
-        const auto& found = part_of(*page, "records").items;
+        const auto& found = page.records;
         for (const resp::Value& record : found)
             print(record);
         printed += found.size();
@@ -164,8 +171,8 @@ int RecordReader::run() {
             session_.caller.tell("the output cannot be written");
             return kFailed;
         }
-        if (const Replied stored = commit(*page); !stored) return stored.error();
-        const std::string before = std::exchange(position_, text_in(*page, "cursor"));
+        if (const Replied stored = commit(page); !stored) return stored.error();
+        const std::string before = std::exchange(position_, page.cursor);
         const bool will_wait = is_first && first_wait > 0;
         if (!follows && !will_wait && before == position_ && found.empty()) break;
     }

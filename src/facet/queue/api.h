@@ -216,6 +216,14 @@ struct QueueDetails : QueueRow {
                       effective_policy)
 };
 
+// The reply of QUEUE.IMPORT.
+struct QueueImported {
+    uint64_t stored = 0;
+    std::optional<uint64_t> room{};  // in messages; empty only if the reply is of another kind
+    uint64_t room_bytes = 0;
+    REPLY_FIELDS(stored, room, room_bytes)
+};
+
 struct ExchangeRow {
     Bytes name{}, type{};
     uint64_t bindings = 0;

@@ -4,12 +4,12 @@
 
 #include "base/text.h"
 #include "client/console/text.h"
-#include "client/reply_map.h"
 #include "core/catalogue/units.h"
 #include "facet/chunk/inventory.h"
 #include "facet/file/envelope.h"
 #include "facet/file/records.h"
 #include "facet/file/settings.h"
+#include "facet/file_commands/api.h"
 #include "facet/file_commands/requests.h"
 #include "tool/fetch/fetch.h"
 #include "tool/transfer/transfer_report.h"
@@ -228,8 +228,8 @@ private:
     Result<bool> note_existing(const std::string& path, const file::Entry& entry) {
         const resp::Value info = TRY(job_.link.ask({"FILE.INFO", path}));
         if (info.is_error() || info.items.empty()) return false;
-        if (text_in(info, "etag") == entry.etag &&
-            text_in(info, "bytes") == std::to_string(entry.bytes))
+        const auto row = kv::from_reply<api::FileRow>(info);
+        if (row.etag == entry.etag && row.bytes == entry.bytes)
             note_restored(entry);
         else
             left_out_[Obstacle::Differs].push_back(path);

@@ -2,8 +2,8 @@
 // that waited. The cluster cannot tell which of them a consumer has taken since an interruption, so
 // the queue must be empty.
 #include "client/console/text.h"
-#include "client/reply_map.h"
 #include "core/catalogue/units.h"
+#include "facet/queue/api.h"
 #include "facet/queue/groups/places.h"
 #include "facet/queue/import/import.h"
 #include "facet/queue/names.h"
@@ -79,11 +79,11 @@ private:
         const resp::Value info = TRY(job_.link.ask({"QUEUE.INFO", job_.as}));
         if (errors::is(info, errors::NotFound)) return false;
         if (info.is_error()) return refusal(info);
-        for (const char* state : {"ready", "delayed", "unacked"})
-            if (part_of(info, state).integer > 0)
-                return fail(Errc::Conflict, "the queue " + shown(job_.as) +
-                                                " holds messages. Restore beside it with --as "
-                                                "NEW_NAME, or purge it first");
+        const auto row = kv::from_reply<api::QueueRow>(info);
+        if (row.ready + row.delayed + row.unacked > 0)
+            return fail(Errc::Conflict, "the queue " + shown(job_.as) +
+                                            " holds messages. Restore beside it with --as "
+                                            "NEW_NAME, or purge it first");
         return true;
     }
 
@@ -178,7 +178,7 @@ private:
         Link::Command command{"QUEUE.IMPORT", job_.as, std::to_string(batch_count_)};
         std::ranges::move(std::exchange(batch_, {}), std::back_inserter(command));
         const resp::Value reply = TRY(job_.link.demand_once(std::move(command)));
-        if (std::cmp_not_equal(part_of(reply, "stored").integer, batch_count_))
+        if (std::cmp_not_equal(kv::from_reply<api::QueueImported>(reply).stored, batch_count_))
             return fail(Errc::Conflict,
                         "the messages exceed the limits of the queue " + shown(job_.as) +
                             ". Create an empty queue with higher limits, and name it with --as");

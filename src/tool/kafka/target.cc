@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "client/reply_map.h"
+#include "facet/topic_commands/api.h"
 #include "facet/topic_commands/cursor.h"
 #include "wire/errors/kinds.h"
 
@@ -14,17 +14,10 @@ constexpr const char* kWayOut =
     ". To copy the topic anew, delete it with asterias topic delete. To leave it as it is, use "
     "--skip-topic";
 
-std::optional<Bytes> bytes_or_null(const resp::Value& value) {
-    return value.is_null() ? std::nullopt : std::optional(value.text);
-}
-
-records::Record record_in(const resp::Value& fields) {
-    records::Record record{part_of(fields, "offset").integer, part_of(fields, "time_ms").integer,
-                           bytes_or_null(part_of(fields, "key")),
-                           bytes_or_null(part_of(fields, "value"))};
-    const std::vector<resp::Value>& headers = part_of(fields, "headers").items;
-    for (size_t i = 0; i + 1 < headers.size(); i += 2)
-        record.headers.push_back({headers[i].text, bytes_or_null(headers[i + 1])});
+records::Record record_in(const api::TopicRecord& read) {
+    records::Record record{read.offset, read.time_ms, read.key, read.value};
+    for (size_t i = 0; i + 1 < read.headers.size(); i += 2)
+        record.headers.push_back({read.headers[i].value_or(Bytes()), read.headers[i + 1]});
     return record;
 }
 
@@ -69,11 +62,11 @@ Result<std::optional<TargetTopic>> Target::describe(const std::string& name) {
     if (errors::is(reply, errors::NotFound)) return std::nullopt;
     if (reply.is_error()) return refusal(reply);
     TargetTopic topic;
-    for (const resp::Value& log : part_of(reply, "logs").items)
-        topic.partitions.push_back({part_of(log, "first").integer, part_of(log, "end").integer});
-    const std::vector<resp::Value>& settings = part_of(reply, "settings").items;
-    for (size_t i = 0; i + 1 < settings.size(); i += 2)
-        topic.settings[settings[i].text.str()] = settings[i + 1].text.str();
+    const auto details = kv::from_reply<api::TopicDetails>(reply);
+    for (const api::TopicLog& log : details.logs)
+        topic.partitions.push_back({log.first, log.end});
+    for (const auto& [setting, value] : details.settings.texts())
+        topic.settings[setting] = value;
     return topic;
 }
 
@@ -150,11 +143,12 @@ Result<std::optional<Page>> Target::read(const Partition& partition, int64_t off
         TRY(link_.ask({"TOPIC.READ", partition.topic, "PARTITION", std::to_string(partition.index),
                        "FROM", std::to_string(offset), "COUNT", std::to_string(count)}));
     if (errors::is(reply, errors::Compacted)) return std::nullopt;
-    const auto cursor = topic_commands::read_cursor(part_of(reply, "cursor").text.view());
+    const auto found = kv::from_reply<api::TopicPage<>>(reply);
+    const auto cursor = topic_commands::read_cursor(found.cursor);
     if (!cursor) return refusal(reply);
     Page page{.next = cursor->begin()->second};
-    for (const resp::Value& fields : part_of(reply, "records").items)
-        page.records.push_back(record_in(fields));
+    for (const api::TopicRecord& record : found.records)
+        page.records.push_back(record_in(record));
     return page;
 }
 
@@ -168,10 +162,9 @@ Result<std::vector<std::map<int32_t, int64_t>>> Target::committed(
     const auto replies = TRY(ask_many(link_, std::move(commands)));
     std::vector<std::map<int32_t, int64_t>> found(all.size());
     for (size_t i = 0; i < all.size(); ++i)
-        for (const resp::Value& group : replies[i].items)
-            for (const resp::Value& row : part_of(group, "offsets").items)
-                found[i][static_cast<int32_t>(part_of(row, "partition").integer)] =
-                    part_of(row, "offset").integer;
+        for (const api::TopicGroupRow& group : kv::rows_from_reply<api::TopicGroupRow>(replies[i]))
+            for (const api::TopicOffset& row : group.offsets)
+                found[i][row.partition] = row.offset;
     return found;
 }
 

@@ -1,1 +1,2 @@
-module(DEPS base wire/errors wire/json proto/resp client/console client client/files HEAVY z zstd)
+module(DEPS base wire/errors wire/json proto/resp client/console client client/files
+            facet/topic_commands HEAVY z zstd)

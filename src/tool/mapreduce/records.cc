@@ -3,7 +3,7 @@
 
 #include "client/console/text.h"
 #include "client/link.h"
-#include "client/reply_map.h"
+#include "facet/topic_commands/api.h"
 #include "tool/mapreduce/input.h"
 #include "wire/errors/kinds.h"
 
@@ -97,13 +97,13 @@ private:
 
 class PartitionRecords {
 public:
-    PartitionRecords(const InputContext& context, std::string topic, const resp::Value& log)
+    PartitionRecords(const InputContext& context, std::string topic, const api::TopicLog& log)
         : link_(*context.doors),
           state_(context.state),
           topic_(std::move(topic)),
-          partition_(app::text_in(log, "partition")),
-          offset_(app::part_of(log, "first").integer),
-          end_(app::part_of(log, "stable").integer) {}
+          partition_(std::to_string(log.partition)),
+          offset_(log.first),
+          end_(log.stable) {}
 
     Result<std::string_view> operator()() {
         lines_.clear();
@@ -116,16 +116,17 @@ public:
 
 private:
     Result<> read_page() {
-        const resp::Value page = TRY(link_.ask({"TOPIC.READ", topic_, "PARTITION", partition_,
-                                                "FROM", std::to_string(offset_), "COUNT", "1000"}));
-        for (const resp::Value& record : app::part_of(page, "records").items) {
-            if (app::part_of(record, "offset").integer >= end_) break;
-            const resp::Value& value = app::part_of(record, "value");
-            TRY(value.is_null() ? state_.count(kTombstoneCounter, 1)
-                                : add_record(lines_, app::part_of(record, "key").text.view(),
-                                             value.text.view(), state_));
+        const resp::Value reply =
+            TRY(link_.ask({"TOPIC.READ", topic_, "PARTITION", partition_, "FROM",
+                           std::to_string(offset_), "COUNT", "1000"}));
+        const auto page = kv::from_reply<api::TopicPage<>>(reply);
+        for (const api::TopicRecord& record : page.records) {
+            if (record.offset >= end_) break;
+            const std::string_view key = record.key ? record.key->view() : std::string_view();
+            TRY(record.value ? add_record(lines_, key, record.value->view(), state_)
+                             : state_.count(kTombstoneCounter, 1));
         }
-        const std::string cursor = app::text_in(page, "cursor");  // PARTITION:OFFSET
+        const std::string& cursor = page.cursor;  // PARTITION:OFFSET
         const int64_t next = std::strtoll(cursor.c_str() + (cursor.find(':') + 1), nullptr, 10);
         if (next <= offset_)
             return fail(Errc::Conflict, "the partition has become shorter since the job began");
@@ -176,9 +177,10 @@ Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const Input
 Result<std::vector<Split>> topic_splits(const Location& topic, const InputContext& context) {
     const resp::Value info = TRY(ask_about(topic, "TOPIC.INFO", context));
     std::vector<Split> splits;
-    for (const resp::Value& log : app::part_of(info, "logs").items)
-        if (app::part_of(log, "first").integer < app::part_of(log, "stable").integer)
-            add_partition(splits, topic, app::text_in(log, "partition"),
+    const auto details = kv::from_reply<api::TopicDetails>(info);
+    for (const api::TopicLog& log : details.logs)
+        if (log.first < log.stable)
+            add_partition(splits, topic, std::to_string(log.partition),
                           PartitionRecords(context, topic.name, log), 1);
     return splits;
 }

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "client/reply_map.h"
+#include "facet/queue/api.h"
 #include "facet/queue/names.h"
 #include "facet/queue/requests.h"
 #include "wire/errors/kinds.h"
@@ -15,9 +16,7 @@ using definitions::Entry;
 
 constexpr const char* kMissing = "the cluster does not have it";
 
-Bytes table_at(const resp::Value& map, std::string_view name) {
-    return amqp::table_from_json(part_of(map, name).text).value_or(Bytes());
-}
+Bytes table_of_json(const Bytes& text) { return amqp::table_from_json(text).value_or(Bytes()); }
 
 queue::Request request_of(queue::Call call, const Entry& entry) {
     std::vector<Bytes> words;
@@ -26,20 +25,21 @@ queue::Request request_of(queue::Call call, const Entry& entry) {
     return queue::read_request(call, words).value_or(queue::Request());
 }
 
-std::string differing_flag(const queue::Step& step, const resp::Value& found) {
-    constexpr std::pair<uint16_t, const char*> kFlags[] = {
-        {queue::flag::kDurable, "durable"},
-        {queue::flag::kAutoDelete, "auto_delete"},
-        {queue::flag::kInternal, "internal"}};
-    for (const auto& [bit, name] : kFlags)
-        if (step.has(bit) != (part_of(found, name).integer != 0))
-            return std::string("it differs in the flag ") + name;
+struct DeclaredFlags {
+    bool durable = false, auto_delete = false, internal = false;
+};
+
+std::string differing_flag(const queue::Step& step, DeclaredFlags found) {
+    const std::string difference = "it differs in the flag ";
+    if (step.has(queue::flag::kDurable) != found.durable) return difference + "durable";
+    if (step.has(queue::flag::kAutoDelete) != found.auto_delete) return difference + "auto_delete";
+    if (step.has(queue::flag::kInternal) != found.internal) return difference + "internal";
     return "";
 }
 
-std::string differing_table(const Bytes& wanted, const resp::Value& found, const char* member) {
-    if (amqp::fingerprint_of(wanted) == amqp::fingerprint_of(table_at(found, member))) return "";
-    return std::string("in the cluster, it has the ") + member + " " + text_in(found, member);
+std::string differing_table(const Bytes& wanted, const Bytes& found_json, const char* member) {
+    if (amqp::fingerprint_of(wanted) == amqp::fingerprint_of(table_of_json(found_json))) return "";
+    return std::string("in the cluster, it has the ") + member + " " + found_json.str();
 }
 
 // Each function returns the difference, or an empty string.
@@ -62,33 +62,35 @@ public:
         const resp::Value found = TRY(link_.ask({"QUEUE.INFO", step.name.str()}));
         if (errors::is(found, errors::NotFound)) return kMissing;
         if (found.is_error()) return refusal(found);
+        const auto details = kv::from_reply<api::QueueDetails>(found);
         if (const auto which =
-                queue::differing_argument(step.arguments, table_at(found, "arguments")))
+                queue::differing_argument(step.arguments, table_of_json(details.arguments)))
             return "it differs in the argument " + *which;
-        return differing_flag(step, found);
+        return differing_flag(step, {details.durable, details.auto_delete});
     }
 
     Result<std::string> of_exchange(const Entry& entry) {
         const queue::Step step = request_of(queue::Call::CreateExchange, entry).step;
-        const auto found = TRY(find({"EXCHANGE.LIST"}, step.name));
+        const auto found = TRY(find<api::ExchangeRow>({"EXCHANGE.LIST"}, step.name));
         if (!found) return kMissing;
-        if (text_in(*found, "type") != step.other.view())
-            return "in the cluster, it has the type " + text_in(*found, "type");
-        const std::string flag = differing_flag(step, *found);
-        return flag.empty() ? differing_table(step.arguments, *found, "arguments") : flag;
+        if (found->type != step.other)
+            return "in the cluster, it has the type " + found->type.str();
+        const std::string flag =
+            differing_flag(step, {found->durable, found->auto_delete, found->internal});
+        return flag.empty() ? differing_table(step.arguments, found->arguments, "arguments") : flag;
     }
 
     Result<std::string> of_policy(const Entry& entry) {
         const queue::Request request = request_of(queue::Call::SetPolicy, entry);
         Link::Command command{"POLICY.LIST"};
         if (request.is_operator) command.emplace_back("OPERATOR");
-        const auto found = TRY(find(std::move(command), request.step.name));
+        const auto found = TRY(find<api::PolicyRow>(std::move(command), request.step.name));
         if (!found) return kMissing;
-        if (text_in(*found, "pattern") != request.policy.pattern.view() ||
-            text_in(*found, "apply_to") != queue::name_of(request.policy.target) ||
-            part_of(*found, "priority").integer != request.policy.priority)
+        if (found->pattern.view() != request.policy.pattern.view() ||
+            found->apply_to.view() != queue::name_of(request.policy.target) ||
+            found->priority != request.policy.priority)
             return "it differs in its pattern, its priority or what it applies to";
-        return differing_table(request.policy.definition, *found, "definition");
+        return differing_table(request.policy.definition, found->definition, "definition");
     }
 
     Result<std::string> of_binding(const Entry& entry) {
@@ -102,10 +104,10 @@ public:
             };
             const resp::Value all = TRY(
                 all_pages({"EXCHANGE.BINDINGS", step.name.str()}, "cursor", queue::kCountMax, ask));
-            for (const resp::Value& one : all.items)
-                known->second.emplace(text_in(one, "destination"),
-                                      text_in(one, "kind") == "exchange", text_in(one, "pattern"),
-                                      amqp::fingerprint_of(table_at(one, "arguments")));
+            for (const api::BindingRow& one : kv::rows_from_reply<api::BindingRow>(all))
+                known->second.emplace(one.destination.str(), one.kind.view() == "exchange",
+                                      one.pattern.str(),
+                                      amqp::fingerprint_of(table_of_json(one.arguments)));
         }
         const Binding wanted{step.other.str(), step.has(queue::flag::kToExchange), step.key.str(),
                              amqp::fingerprint_of(step.arguments)};
@@ -117,12 +119,13 @@ private:
     using Binding = std::tuple<std::string, bool, std::string, uint64_t>;
 
     // A name sorts before all longer names that begin with it.
-    Result<std::optional<resp::Value>> find(Link::Command list, const Bytes& name) {
+    template <typename Row>
+    Result<std::optional<Row>> find(Link::Command list, const Bytes& name) {
         list.insert(list.end(), {"PREFIX", name.str(), "COUNT", "1"});
-        resp::Value page = TRY(link_.demand(std::move(list)));
-        if (page.items.empty() || text_in(page.items[0], "name") != name.view())
-            return std::nullopt;
-        return std::move(page.items[0]);
+        const resp::Value page = TRY(link_.demand(std::move(list)));
+        std::vector<Row> rows = kv::rows_from_reply<Row>(page);
+        if (rows.empty() || rows[0].name != name) return std::nullopt;
+        return std::move(rows[0]);
     }
 
     Link& link_;

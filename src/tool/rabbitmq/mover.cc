@@ -4,7 +4,7 @@
 #include <thread>
 
 #include "client/console/text.h"
-#include "client/reply_map.h"
+#include "facet/queue/api.h"
 #include "facet/queue/names.h"
 #include "tool/rabbitmq/limits.def"
 #include "tool/transfer/stop_signal.h"
@@ -211,11 +211,11 @@ Result<bool> Mover::ask_target(Lane& lane, Target& target, Link::Command message
         lane.paused_until = Clock::now() + kRequeueTime;
         return false;
     }
-    if (reply.is_error() || part_of(reply, "room").kind != resp::ValueKind::Integer)
-        return refusal(reply);
-    target.stored = static_cast<uint64_t>(part_of(reply, "stored").integer);
-    target.room_messages = static_cast<uint64_t>(part_of(reply, "room").integer);
-    target.room_bytes = static_cast<uint64_t>(part_of(reply, "room_bytes").integer);
+    const auto imported = kv::from_reply<api::QueueImported>(reply);
+    if (!imported.room) return refusal(reply);
+    target.stored = imported.stored;
+    target.room_messages = *imported.room;
+    target.room_bytes = imported.room_bytes;
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "client/http_exchange.h"
 #include "client/reply_map.h"
 #include "facet/definitions/export.h"
+#include "facet/queue/api.h"
 #include "facet/queue/names.h"
 #include "wire/json/json.h"
 
@@ -161,8 +162,8 @@ Result<Topology> guess_topology(Job& job, Link& link) {
     Topology topology;
     const auto ask = [&link](Link::Command command) { return link.demand(std::move(command)); };
     const resp::Value listed = TRY(all_pages({"QUEUE.LIST"}, "name", queue::kCountMax, ask));
-    for (const resp::Value& one : listed.items)
-        if (const queue::Name name = queue::Name::of(part_of(one, "name").text);
+    for (const api::QueueRow& one : kv::rows_from_reply<api::QueueRow>(listed))
+        if (const queue::Name name = queue::Name::of(one.name);
             is_chosen_vhost(options, name.host) && is_chosen_queue(options, name.local) &&
             !name.is_reserved())
             topology.queues[{"queue", name.host, name.local}] = {.is_guessed = true};

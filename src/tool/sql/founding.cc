@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
-#include "client/reply_map.h"
+#include "facet/queue/api.h"
 
 namespace asterias::sql {
 namespace {
@@ -48,8 +48,8 @@ Outcome<std::vector<std::string>> bookmarks_of(Site& site, const std::string& se
         if (!queues.empty()) command.insert(command.end(), {"AFTER", queues.back()});
         const resp::Value page = TRY(site.ask(command));
         if (page.items.empty()) return queues;
-        for (const resp::Value& queue : page.items)
-            queues.push_back(app::text_in(queue, "name"));
+        for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(page))
+            queues.push_back(queue.name.str());
     }
 }
 
@@ -59,10 +59,10 @@ Result<> save_bookmark(Site& site, const std::string& server, const std::string&
         TRY(site.files.link().ask({"queue.take", queue, "LEASE", "1000", "WAIT", "12000"}));
     const std::string rest = queue.substr((prefix_of(server) + "outbox/").size());
     const size_t slash = std::min(rest.find('/'), rest.size());  // the end of the generation
-    for (const resp::Value& bookmark : taken.items)
+    for (const api::QueueMessage& bookmark : kv::rows_from_reply<api::QueueMessage>(taken))
         TRY(site.files.put_text(
             files_of(server) + rest.substr(0, slash) + "/outbox" + rest.substr(slash),
-            app::text_in(bookmark, "body")));
+            bookmark.body.str()));
     return {};
 }
 

@@ -3,7 +3,7 @@
 
 #include "client/console/text.h"
 #include "client/console/version.h"
-#include "client/reply_map.h"
+#include "facet/queue/api.h"
 #include "runtime/epoll/tls/certificates.h"
 #include "tool/sql/checks.h"
 #include "tool/sql/founding.h"
@@ -41,9 +41,9 @@ Outcome<> remove_server(Site& site, Server server) {
     const auto delete_some = [&]() -> Outcome<bool> {
         const resp::Value page =
             TRY(site.ask({"queue.list", "PREFIX", prefix_of(name) + "outbox/"}));
-        for (const resp::Value& queue : page.items) {
-            keep_bookmark(site, name, app::text_in(queue, "name"));
-            TRY(site.ask({"queue.delete", app::text_in(queue, "name")}));
+        for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(page)) {
+            keep_bookmark(site, name, queue.name.str());
+            TRY(site.ask({"queue.delete", queue.name.str()}));
         }
         return page.items.empty();
     };

@@ -8,6 +8,7 @@
 #include "client/reply_map.h"
 #include "core/users/owners/sql.h"
 #include "core/users/rules.h"
+#include "facet/queue/api.h"
 #include "tool/sql/program.h"
 
 namespace asterias::sql {
@@ -47,8 +48,8 @@ Outcome<> expect_free_names(Site& site, const std::string& server) {
     for (const json::Value& job : jobs.array("programs"))
         if (!is_numbered(job.string("name"), prefix)) note("the job ", job.string("name"));
     const resp::Value queues = TRY(site.ask({"queue.list", "PREFIX", prefix}));
-    for (const resp::Value& queue : queues.items)
-        if (const std::string name = app::text_in(queue, "name");
+    for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(queues))
+        if (const std::string name = queue.name.str();
             !name.starts_with(prefix + "outbox/") || !is_numbered(name, prefix + "outbox/"))
             note("the queue ", name);
     for (const std::string& folder : {prefix, files_of(server)}) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "facet/queue/api.h"
 #include "facet/queue/messages.h"
 #include "facet/queue/topology.h"
 
@@ -64,22 +65,17 @@ Checked<kv::Reply> import_messages(Store& store, const Bytes& name,
     uint64_t bytes = 0;
     for (const Imported& message : messages)
         bytes += message.body.size();
-    int64_t stored = 0;
+    uint64_t stored = 0;
     if (const Room room = room_in(queue);
         !messages.empty() && messages.size() <= room.messages && bytes <= room.bytes) {
         const Name own = Name::of(name);
         for (const Imported& message : messages)
             put_into(store, {queue.id}, step_of_imported(message, own), IfFull::RefuseAll);
-        stored = std::ssize(messages);
+        stored = messages.size();
         note_use(store, queue);
     }
     const Room room = room_in(queue);
-    kv::Reply reply = kv::Reply::list(kv::Reply::Kind::Map);
-    const auto text = [](std::string_view word) { return kv::Reply::bulk(Bytes::literal(word)); };
-    reply.items = {text("stored"),     kv::Reply::number(stored),
-                   text("room"),       kv::Reply::number(static_cast<int64_t>(room.messages)),
-                   text("room_bytes"), kv::Reply::number(static_cast<int64_t>(room.bytes))};
-    return reply;
+    return kv::to_reply(api::QueueImported{stored, room.messages, room.bytes});
 }
 
 }  // namespace asterias::queue
