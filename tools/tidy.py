@@ -63,6 +63,10 @@ ERROR_TABLES = pathlib.PurePosixPath("src/wire/errors/kinds.cc")
 # What searches a text, and the names under which the text of an error usually appears.
 SEARCH = r"(?:\.|->)(?:starts_with|ends_with|contains|r?find)\(\s*"
 ERROR_TEXT = r"(?:\b(?:error|context|why|refusal)|\btext\.(?:view|str)\(\))"
+# The name of a feature's command, or a keyword that is appended to a request.
+COMMAND_TEXT = re.compile(r'"[A-Z]{2,}\.[A-Z]{2,}"|push_back\(\s*Bytes::literal\("[A-Z]{2,}"')
+# The fields of replies are in lower case. Consul's forms have a member_of for names in capitals.
+QUOTED_FIELD = re.compile(r'\bmember_of\([^";]*,\s*"[a-z]')
 DIRECTIVE = re.compile(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", re.M)
 SCOPE = re.compile(r"\b(namespace|class|struct|union|enum)\b|^\s*extern\b")
 CONTROL = re.compile(r"^\s*(\}?\s*else\b|if|for|while|switch|do|try|catch|case|default|return)\b")
@@ -200,6 +204,19 @@ class Tidy:
                     "has JSON in a literal. Write it with wire/json/writer.h, and read it with "
                     "json::parse. If a message only shows JSON, add `// JSON for people`.",
                 )
+
+    def check_calls(self, path: pathlib.PurePosixPath, text: str) -> None:
+        """Doors and features call each other with typed requests and replies."""
+        if not path.is_relative_to("src/edge") or is_test_source(path):
+            return
+        code = without_comments(text)
+        for pattern, advice in (
+            (COMMAND_TEXT, "builds a command from text. Use a struct with REQUEST_FIELDS"),
+            (QUOTED_FIELD, "reads a reply by a quoted name. Use a struct with REPLY_FIELDS"),
+        ):
+            for match in pattern.finditer(code):
+                line = code.count("\n", 0, match.start()) + 1
+                self.find(path, line, f"{advice}, from the api.h of the facet.")
 
     def check_header(self, path, text):
         for line in text.splitlines():
@@ -455,6 +472,7 @@ class Tidy:
                 self.check_code_length(path, text)
             if path.suffix in (".h", ".cc"):
                 self.check_json(path, text)
+                self.check_calls(path, text)
             if path.suffix == ".h":
                 self.check_header(path, text)
             if path.suffix == ".md":

@@ -66,6 +66,23 @@ class Errors(Tree):
         self.assert_one("src/wire/errors/kinds.cc:3 has the phrase `ERR too big`")
 
 
+class Calls(Tree):
+    def test_a_command_from_text_is_found(self):
+        for code in ('run({"QUEUE.INFO", name})', 'words.push_back(Bytes::literal("COUNT"))'):
+            self.write("src/edge/t.cc", f"\nauto x = {code};\n")
+            self.assert_one("src/edge/t.cc:2 builds a command from text")
+
+    def test_a_quoted_field_of_a_reply_is_found(self):
+        self.write("src/edge/t.cc", 'auto x = kv::member_of(all.items[0], "ready").integer;\n')
+        self.assert_one("src/edge/t.cc:1 reads a reply by a quoted name")
+
+    def test_messages_comments_tests_and_other_layers_may_name_commands(self):
+        for path in ("src/edge/t_test.cc", "src/tool/t.cc"):
+            self.write(path, 'auto x = member_of(run({"QUEUE.INFO", name}), "ready");\n')
+        self.write("src/edge/t.cc", '// "QUEUE.INFO"\nauto x = "ERR use QUEUE.INFO";\n')
+        self.assert_clean()
+
+
 class Text(Tree):
     def test_the_empty_tree_is_clean(self):
         self.assert_clean()
