@@ -10,6 +10,7 @@
 
 #include "edge/http/calls.h"
 #include "edge/http/limits.def"
+#include "edge/shared/api.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_http {
@@ -23,14 +24,6 @@ constexpr std::string_view kNoConditions =
     "COORDINATION nothing was done: this keyspace has the mode ap, where another copy may change "
     "the key at the same time, so it takes no If-Match, and no If-None-Match for a write. Keep "
     "such keys in a keyspace of the mode cp";
-
-edge::Call call_of(std::string_view literal, std::initializer_list<std::string_view> words) {
-    edge::Call call;
-    call.commands.emplace_back().push_back(Bytes::literal(literal));
-    for (const std::string_view word : words)
-        call.commands[0].push_back(Bytes::copy(word));
-    return call;
-}
 
 // Appends an ETag header to `headers`, and returns a view of the tag inside that string.
 std::string_view add_tag(std::string& headers, const std::string& cluster, int64_t version) {
@@ -62,17 +55,18 @@ Response changed() {
                    "requires; read it again");
 }
 
-// Adds the request's preconditions to the call. Returns an error response if they are invalid.
+// Adds the request's preconditions to the call, and for a PUT to its command. Returns an error
+// response if they are invalid.
 std::optional<Response> add_conditions(const std::string& cluster, const Request& request,
-                                       edge::Call& call) {
+                                       edge::Call& call, api::Set& set) {
     const auto same = request.header("if-match"), other = request.header("if-none-match");
     const bool put = request.method == "PUT";
     if (other && request.changes()) {
         if (!put || other != "*" || same)
             return problem(400, "ERR a write takes If-Match, or for PUT If-None-Match: *");
-        call.commands[0].push_back(Bytes::literal("NX"));
+        set.nx = true;
     }
-    if (same == "*" && put) call.commands[0].push_back(Bytes::literal("XX"));
+    set.xx = same == "*" && put;
     if (!same || same == "*") return std::nullopt;
     if (same->contains(',')) return problem(400, "ERR If-Match takes one ETag, or *");
     call.if_version = version_of(cluster, *same);
@@ -124,20 +118,26 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
     if (refusal) co_return std::move(*refusal);
     if (put && request.header("content-range"))
         co_return problem(400, "ERR PUT replaces the whole value; to change a part, use SETRANGE");
-    edge::Call call = call_of(put ? "SET" : deletes ? "DEL" : "GET", {*key});
-    call.wants_version = true;
-    if (put) call.commands[0].push_back(std::exchange(request.body, {}));
+    const api::Word name = *key;
+    api::Set set{name, put ? std::exchange(request.body, {}) : Bytes()};
     if (const auto ttl = request.query.find("ttl"); ttl != request.query.end()) {
         if (http::number_of(ttl->second).value_or(0) == 0)
             co_return problem(400, "ERR ttl takes whole seconds from 1, not '" + ttl->second + "'");
-        call.commands[0].push_back(Bytes::literal("EX"));
-        call.commands[0].push_back(Bytes::copy(ttl->second));
+        set.ex = ttl->second;
     }
+    edge::Call call;
+    call.wants_version = true;
     const bool has_condition =
         request.header("if-match") || (request.changes() && request.header("if-none-match"));
     if (has_condition && calls.gateway().is_of_ap(*key)) co_return problem(422, kNoConditions);
-    refusal = add_conditions(calls.cluster(), request, call);
+    refusal = add_conditions(calls.cluster(), request, call, set);
     if (refusal) co_return std::move(*refusal);
+    if (put)
+        call.commands.push_back(set);
+    else if (deletes)
+        call.commands.push_back(api::Del{name});
+    else
+        call.commands.push_back(api::Get{name});
 
     const edge::Answer answer = co_await calls.run(request, std::move(call));
     if (answer.failed()) co_return response_of(answer);
@@ -171,13 +171,11 @@ port::Task<Response> list_keys(Calls& calls, Request& request) {
     json::Array keys;
     uint64_t found = 0;
     for (int i = 0; i < kScansOfPage && found < limit && keys.text().size() < kPageBytesGoal; ++i) {
-        edge::Call call =
-            call_of("SCAN", {cursor, "MATCH", pattern, "COUNT", std::to_string(limit - found)});
+        api::Scan scan{.cursor = cursor, .match = pattern, .count = limit - found};
+        if (!query["type"].empty()) scan.type = query["type"];
+        edge::Call call;
+        call.commands.push_back(scan);
         call.keeps_cursor = i == 0;  // so that the client can ask for this page again
-        if (!query["type"].empty()) {
-            call.commands[0].push_back(Bytes::literal("TYPE"));
-            call.commands[0].push_back(Bytes::copy(query["type"]));
-        }
         const edge::Answer answer = co_await calls.run(request, std::move(call));
         if (answer.failed()) co_return response_of(answer);
         for (const kv::Reply& key : answer.reply.items[1].items)

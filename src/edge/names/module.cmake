@@ -1,3 +1,3 @@
 module(COLD
-       DEPS wire/errors facet/names facet/rights facet/route proto/trace service/names port
-            edge/flow edge/http edge/shared)
+       DEPS wire/errors facet/flow facet/names facet/rights facet/route proto/trace service/names
+            port edge/flow edge/http edge/shared)
