@@ -174,7 +174,7 @@ void run_kademlia(Lab& lab) {
     Swarm<dht::Kademlia> swarm(
         net, [&](NodeId member) { return settled_kademlia(sorted, member, net.prng()); },
         [&](dht::Kademlia& core) {
-            for (const dht::Outcome& result : core.take_outcomes()) {
+            for (const dht::DhtOutcome& result : core.take_outcomes()) {
                 if (has_values) {
                     found += result.value == std::to_string(result.position);
                     open.erase(result.position);

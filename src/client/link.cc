@@ -12,7 +12,7 @@
 namespace asterias::app {
 namespace {
 
-constexpr std::chrono::seconds kLinkPatience{30};
+constexpr std::chrono::seconds kLinkTimeout{30};
 constexpr std::chrono::milliseconds kLinkPauseLeast{20}, kLinkPauseMost{500};
 constexpr Duration kLinkAnswerTime = seconds(45);  // longer than a node's own retries
 
@@ -103,7 +103,7 @@ Result<std::vector<resp::Value>> RetryingLink::ask_all(
         client_.reset();
         doors_.pass_on();
         const auto now = std::chrono::steady_clock::now();
-        if (!until) until = now + kLinkPatience;
+        if (!until) until = now + kLinkTimeout;
         if (now > *until || is_interrupt_pending())
             return fail(was_repeated_ ? Errc::Timeout : why, replies.error().context);
         std::this_thread::sleep_for(backoff.next());

@@ -27,7 +27,8 @@ std::string content_at(const Restored& moment, const file::Object& object) {
     std::string content = object.manifest.content.str();
     for (const file::Extent& extent : object.manifest.extents)
         for (uint64_t index = 0; index < chunk::chunks_in(extent.bytes); ++index) {
-            const chunk::Place place{extent.blob, index, object.striping.groups_of(extent.blob)};
+            const chunk::ChunkAddress place{extent.blob, index,
+                                            object.striping.groups_of(extent.blob)};
             const auto piece = chunk::unseal(place, moment.read(chunk::get(place)).text);
             if (!piece) return content;
             content += piece->view();
@@ -109,7 +110,7 @@ size_t FileTrial::begin_write(bool is_upload) {
 }
 
 template <typename T>
-void FileTrial::end_write(size_t place, const file::Outcome<T>& outcome) {
+void FileTrial::end_write(size_t place, const file::FileOutcome<T>& outcome) {
     if (outcome) ledger_.writes[place].acknowledged = now();
     ledger_.writes[place].is_refused = !outcome && outcome.error().why != Refusal::Unknown;
     outcome ? count("files.written") : note(outcome.error());

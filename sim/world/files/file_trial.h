@@ -54,7 +54,7 @@ private:
     // Adds a write to the ledger, and returns its index.
     size_t begin_write(bool is_upload);
     template <typename T>
-    void end_write(size_t place, const file::Outcome<T>& outcome);
+    void end_write(size_t place, const file::FileOutcome<T>& outcome);
     void note(const file::Failure& failure);
 
     FileLedger ledger_;

@@ -13,7 +13,7 @@ namespace {
 
 // Each measured number of groups divides the partitions, and each partition gets as many records.
 constexpr uint64_t kScalePartitions = 72, kScaleRecords = 20 * kScalePartitions;
-constexpr Duration kScalePatience = seconds(90), kLeadersSpread = seconds(15);
+constexpr Duration kScaleTimeout = seconds(90), kLeadersSpread = seconds(15);
 
 struct ScaleLoad {
     bool has_topic = false;
@@ -53,7 +53,7 @@ void add_scale_producer(Cluster& cluster, uint32_t machine, ScaleLoad& load) {
 }
 
 bool runs_until(Cluster& cluster, const std::function<bool()>& is_done) {
-    for (const Duration end = cluster.now() + kScalePatience; !is_done() && cluster.now() < end;)
+    for (const Duration end = cluster.now() + kScaleTimeout; !is_done() && cluster.now() < end;)
         cluster.world().run_for(milliseconds(50));
     return is_done();
 }

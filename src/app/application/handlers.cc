@@ -21,7 +21,7 @@
 namespace asterias::app::application {
 namespace {
 
-using edge_application::Errands, edge_application::Holdings, edge_application::Owner;
+using edge_application::AdminRunner, edge_application::Holdings, edge_application::Owner;
 using Kind = users::Edit::Kind;
 
 constexpr size_t kPasswordDigits = 40;
@@ -31,10 +31,10 @@ Owner owner_of(const edge::Account& account) {
     return {account.name, account.user.application.database};
 }
 
-Result<Errands> errands_of(const AdminTarget& target) {
+Result<AdminRunner> admin_runner_of(const AdminTarget& target) {
     edge::Gateway* gateway = target.gateway();
     if (!gateway) return fail(Errc::Unavailable, "this node is stopping; ask another node");
-    return Errands(*gateway, target.user);
+    return AdminRunner(*gateway, target.user);
 }
 
 Result<edge::AccountPtr> find_application(const AdminTarget& target, const Arguments& arguments) {
@@ -83,7 +83,7 @@ AdminReply store_with_secrets(const AdminTarget& target, const Arguments& argume
     std::string host = arguments.text("host");
     if (host.empty()) host = config::reachable_host(settings);
     CO_TRY(check_host(host));
-    Errands errands = CO_TRY(errands_of(target));
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
     const users::Token key = new_access_key(target.access.wall().millis() / 1000);
     const Secrets secrets{runtime::random_digits(kPasswordDigits), key.id, key.digest};
     edit.rules.insert(edit.rules.end(), {"resetpass", "resettokens", ">" + secrets.password});
@@ -92,7 +92,7 @@ AdminReply store_with_secrets(const AdminTarget& target, const Arguments& argume
     edits.push_back({.kind = Kind::AddToken, .name = name, .token = key});
     CO_TRY(co_await store(target, std::move(edits)));
     Owner owner{name};
-    const auto provided = co_await edge_application::provide(errands, std::move(owner));
+    const auto provided = co_await edge_application::provide(admin_runner, std::move(owner));
     if (!provided)
         co_return fail(
             Errc::Conflict,
@@ -118,10 +118,10 @@ port::Task<Result<Plan>> check_creation(const AdminTarget& target, const Argumen
                            " exists. For new variables, run asterias app password " + name);
     const auto database = users::free_database(known->table(), name);
     if (!database) co_return fail(Errc::Conflict, database.error().context);
-    Errands errands = CO_TRY(errands_of(target));
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
     const Owner owner{name, *database};
     const bool adopts = arguments.flag("adopt");
-    Plan found = CO_TRY(co_await plan_creation(errands, known->table(), owner, adopts));
+    Plan found = CO_TRY(co_await plan_creation(admin_runner, known->table(), owner, adopts));
     if (other)
         found.obstacles.push_back("there is already a user " + name + "; choose another name");
     co_return found;
@@ -131,9 +131,9 @@ port::Task<Result<Plan>> check_deletion(const AdminTarget& target, const Argumen
     CO_TRY(expect_author(target));
     const edge::AccountPtr account = CO_TRY(find_application(target, arguments));
     const edge::DirectoryPtr known = target.guard.directory();
-    Errands errands = CO_TRY(errands_of(target));
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
     const Owner owner = owner_of(*account);
-    co_return co_await plan_deletion(errands, known->table(), owner, target.access.wall());
+    co_return co_await plan_deletion(admin_runner, known->table(), owner, target.access.wall());
 }
 
 // A client that writes dry_run=true must not cause a change either.
@@ -164,10 +164,10 @@ json::Object figures_of(const Holdings& found, uint64_t quota) {
         .add("file_bytes", found.file_bytes);
 }
 
-port::Task<json::Object> row_of(Errands& errands, edge::AccountPtr account) {
+port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr account) {
     const users::Application& own = account->user.application;
     Owner owner = owner_of(*account);
-    const auto found = co_await edge_application::measure(errands, std::move(owner));
+    const auto found = co_await edge_application::measure(admin_runner, std::move(owner));
     json::Object row;
     row.add("name", account->name)
         .add("enabled", account->user.enabled)
@@ -194,12 +194,12 @@ AdminReply list(const AdminTarget& target, const Arguments& arguments) {
     if (!only.empty() && wanted.empty())
         co_return fail(Errc::NotFound,
                        "there is no such application; asterias app list shows them");
-    Errands errands = CO_TRY(errands_of(target));
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
     const Instant deadline = target.access.now() + kTimeOfRequest;
     json::Array rows;
     std::optional<std::string> next;
     for (const edge::AccountPtr& account : wanted) {
-        const json::Object row = co_await row_of(errands, account);
+        const json::Object row = co_await row_of(admin_runner, account);
         rows.add(row);
         if (account == wanted.back() || target.access.now() < deadline) continue;
         next = account->name;
@@ -273,10 +273,10 @@ AdminReply erase(const AdminTarget& target, const Arguments& arguments) {
                 name + " --yes");
     users::Edit turn_off{Kind::EditUser, name, {"off"}}, removal{Kind::RemoveUser, name};
     if (account->user.enabled) CO_TRY(co_await store(target, std::move(turn_off)));
-    Errands errands = CO_TRY(errands_of(target));
-    errands.deadline = target.access.now() + kTimeOfRequest;
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
+    admin_runner.deadline = target.access.now() + kTimeOfRequest;
     const Owner owner = owner_of(*account);
-    const auto erased = co_await edge_application::erase(errands, owner);
+    const auto erased = co_await edge_application::erase(admin_runner, owner);
     if (!erased && erased.error().code == Errc::Conflict)
         co_return fail(Errc::Conflict,
                        "the application is turned off, but some of its data cannot be deleted: " +

@@ -12,13 +12,13 @@
 namespace asterias::app::application {
 namespace {
 
-using edge_application::Errands, edge_application::Owner, edge_application::Words;
+using edge_application::AdminRunner, edge_application::Owner, edge_application::Words;
 
 // An application would own these things, and asterias app delete would delete them.
-port::Task<Result<Words>> things_of(Errands& errands, Owner owner) {
-    const auto found = CO_TRY(co_await edge_application::measure(errands, owner));
+port::Task<Result<Words>> things_of(AdminRunner& admin_runner, Owner owner) {
+    const auto found = CO_TRY(co_await edge_application::measure(admin_runner, owner));
     Words things;
-    const auto host = co_await errands.run(api::VhostGetMeta{owner.name});
+    const auto host = co_await admin_runner.run(api::VhostGetMeta{owner.name});
     if (!host && host.error().code != Errc::NotFound) co_return std::unexpected(host.error());
     if (found.keys > 0) things.push_back("keys in the database " + std::to_string(owner.database));
     if (host) things.push_back("the virtual host " + owner.name);
@@ -35,10 +35,10 @@ std::string first_of(const Words& all) {
 
 }  // namespace
 
-port::Task<Result<Plan>> plan_creation(Errands& errands, const users::Table& table, Owner owner,
-                                       bool adopts) {
+port::Task<Result<Plan>> plan_creation(AdminRunner& admin_runner, const users::Table& table,
+                                       Owner owner, bool adopts) {
     Plan plan{.grants = grants_of(table, owner)};
-    const auto others = CO_TRY(co_await edge_application::other_buckets(errands, owner.name));
+    const auto others = CO_TRY(co_await edge_application::other_buckets(admin_runner, owner.name));
     if (others.count >= file::kBucketsMax)
         plan.obstacles.emplace_back(
             "the cluster has no room for another bucket; delete one (file-buckets-max)");
@@ -47,7 +47,7 @@ port::Task<Result<Plan>> plan_creation(Errands& errands, const users::Table& tab
     // versions allowed both names, so such applications stay valid, and may be adopted again.
     if (owner.name == "sql-import" || owner.name == "consul")
         plan.obstacles.push_back("the name " + owner.name + " is reserved; choose another");
-    const Words things = CO_TRY(co_await things_of(errands, owner));
+    const Words things = CO_TRY(co_await things_of(admin_runner, owner));
     if (!things.empty())
         plan.obstacles.push_back(
             "the cluster already has " + first_of(things) +
@@ -64,11 +64,11 @@ port::Task<Result<Plan>> plan_creation(Errands& errands, const users::Table& tab
 }
 
 // A measurement reaches the groups that the deletion needs. A policy may deny it, but is deleted.
-port::Task<Result<Plan>> plan_deletion(Errands& errands, const users::Table& table, Owner owner,
-                                       WallTime now) {
+port::Task<Result<Plan>> plan_deletion(AdminRunner& admin_runner, const users::Table& table,
+                                       Owner owner, WallTime now) {
     Plan plan{.grants = grants_of(table, owner)};
-    const auto locked = co_await edge_application::locked_files(errands, owner.name, now);
-    const auto found = co_await edge_application::measure(errands, owner);
+    const auto locked = co_await edge_application::locked_files(admin_runner, owner.name, now);
+    const auto found = co_await edge_application::measure(admin_runner, owner);
     if (locked) plan.obstacles = *locked;
     if (!locked || (!found && found.error().code == Errc::Unavailable))
         plan.obstacles.push_back("some of its data cannot be reached now: " +

@@ -1,5 +1,6 @@
 // app/application/plan.h: the checks before the creation or the deletion of an application. They
-// change nothing. Errors: those of Errands. Threading: shard 0. The references outlive each task.
+// change nothing. Errors: those of AdminRunner. Threading: shard 0. The references outlive each
+// task.
 #pragma once
 
 #include "core/users/users.h"
@@ -12,10 +13,10 @@ struct Plan {
     std::vector<std::string> grants{};     // those of core/users/owners/grants.h
 };
 
-port::Task<Result<Plan>> plan_creation(edge_application::Errands& errands,
+port::Task<Result<Plan>> plan_creation(edge_application::AdminRunner& admin_runner,
                                        const users::Table& table, edge_application::Owner owner,
                                        bool adopts);
-port::Task<Result<Plan>> plan_deletion(edge_application::Errands& errands,
+port::Task<Result<Plan>> plan_deletion(edge_application::AdminRunner& admin_runner,
                                        const users::Table& table, edge_application::Owner owner,
                                        WallTime now);
 std::vector<std::string> grants_of(users::Table table, const edge_application::Owner& owner);

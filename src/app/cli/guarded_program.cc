@@ -21,7 +21,7 @@ namespace {
 
 // The guardian looks so often, because the time-out of poll() pauses while the machine sleeps.
 constexpr int kGuardianLookMs = 50;
-constexpr Duration kKillPatience = seconds(1);
+constexpr Duration kKillTimeout = seconds(1);
 
 // The parent has threads, so this calls only what is safe behind fork().
 [[noreturn]] void guard(pid_t group, Duration deadline, int deadlines, int to_program) {
@@ -117,7 +117,7 @@ void GuardedProgram::start_guardian(int to_program) {
 }
 
 GuardedProgram::~GuardedProgram() {
-    const Duration end = uptime() + kKillPatience;
+    const Duration end = uptime() + kKillTimeout;
     for (; has_processes() && uptime() < end; std::this_thread::sleep_for(milliseconds(1))) {
         signal(SIGKILL);
         look();

@@ -37,7 +37,7 @@ constexpr Duration kHoldStep = milliseconds(20), kHoldRetry = milliseconds(100);
 constexpr Duration kAskWait = seconds(1);  // per request; the place in line is kept
 // The time between SIGTERM and SIGKILL for processes that the program leaves behind.
 constexpr Duration kLeftoverTime = seconds(10);
-constexpr Duration kReleasePatience = seconds(5);
+constexpr Duration kReleaseTimeout = seconds(5);
 constexpr int kPassedOn[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 
 std::atomic<uint32_t> received{0};  // one bit for each signal that is not yet forwarded
@@ -122,7 +122,7 @@ private:
 
     // Retries, because the connection was idle while the program ran and its node may be down.
     void release() {
-        const Duration end = uptime() + kReleasePatience;
+        const Duration end = uptime() + kReleaseTimeout;
         while (lease_ && !link_.ask({"LEASE.REVOKE", lease_->id}, seconds(2))) {
             if (lease_->left() <= Duration() || link_.is_refused()) break;
             if (uptime() >= end) {

@@ -14,8 +14,8 @@
 namespace asterias::app {
 namespace {
 
-constexpr Duration kVisitPatience = seconds(10);  // to read headers, or to send a response
-constexpr Duration kVisitLinger = seconds(1);     // to drain a refused request
+constexpr Duration kVisitTimeout = seconds(10);  // to read headers, or to send a response
+constexpr Duration kVisitLinger = seconds(1);    // to drain a refused request
 constexpr Duration kVisitLook = milliseconds(50);
 constexpr std::string_view kBodyTooLong = "a body has at most 16 MiB (service-run-bytes-max)";
 constexpr int kBadInput = 65;  // EX_DATAERR of sysexits.h
@@ -57,7 +57,7 @@ ProgramResponse response_to(ProgramRun run) {
 class ProgramServer::Exchange {
 public:
     Exchange(ProgramServer& server, runtime::Fd socket)
-        : server_(server), socket_(std::move(socket)), deadline_(uptime() + kVisitPatience) {}
+        : server_(server), socket_(std::move(socket)), deadline_(uptime() + kVisitTimeout) {}
 
     void run() {
         const auto head = read([&] { return http_.read_head(input_, at_, kVisitHeadBytesMax); });
@@ -128,7 +128,7 @@ private:
     }
 
     void respond(const ProgramResponse& response) {
-        deadline_ = uptime() + kVisitPatience;
+        deadline_ = uptime() + kVisitTimeout;
         std::string head;
         http::put_status(head, response.status, http::reason_of(response.status));
         http::put_header(head, "X-Content-Type-Options", "nosniff");

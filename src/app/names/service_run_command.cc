@@ -21,7 +21,7 @@ namespace asterias::app {
 namespace {
 
 constexpr Duration kServeStep = milliseconds(50), kRegisterRetry = milliseconds(200);
-constexpr Duration kDeregisterPatience = seconds(5);
+constexpr Duration kDeregisterTimeout = seconds(5);
 // The nodes learn of a removal a moment after it is acknowledged.
 constexpr Duration kRemovalSpread = milliseconds(300);
 
@@ -109,7 +109,7 @@ private:
     }
 
     void deregister() {
-        const Duration end = uptime() + std::min(ttl_, kDeregisterPatience);
+        const Duration end = uptime() + std::min(ttl_, kDeregisterTimeout);
         for (; uptime() < end; std::this_thread::sleep_for(kRegisterRetry))
             if (const auto answer =
                     link_.ask({"SERVICE.DEREGISTER", words_[1], words_[2]}, seconds(2));

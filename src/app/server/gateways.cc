@@ -189,8 +189,8 @@ edge::Doors& Gateways::open(ShardId shard) {
         const auto& theirs = opened_[other.value].doors;
         return theirs ? theirs->find<edge_amqp::Inspected>() : nullptr;
     };
-    census_.emplace(Census::Parts{parts_.runtime, parts_.node.cluster().access(), fetches_,
-                                  addresses_, amqp_door},
+    census_.emplace(Census::CensusParts{parts_.runtime, parts_.node.cluster().access(), fetches_,
+                                        addresses_, amqp_door},
                     parts_.node.calls());
     const auto list = [this](ShardId other, edge::Roll& roll) {
         const auto& theirs = opened_[other.value].doors;

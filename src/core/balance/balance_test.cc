@@ -13,7 +13,7 @@ namespace {
 constexpr Instant kStart{seconds(1000)};
 
 Balancer balancer_of(std::initializer_list<uint16_t> weights) {
-    std::vector<Place> places;
+    std::vector<MemberAddress> places;
     for (const uint16_t weight : weights)
         places.push_back({std::to_string(places.size()), "host", 80, weight});
     Balancer made;
@@ -39,12 +39,12 @@ TEST(Balancer, FailuresEjectAtMostHalfAndASuccessEndsThat) {
     int ejected = 0;
     for (const MemberPtr& member : members)
         for (int i = 0; i < 5; ++i)
-            ejected += balancer.record(*member, Balancer::Outcome::Failed, {}, kStart);
+            ejected += balancer.record(*member, Balancer::AttemptOutcome::Failed, {}, kStart);
     EXPECT_EQ(ejected, 2);
-    EXPECT_TRUE(balancer.record(*members[2], Balancer::Outcome::Unreachable, {}, kStart));
+    EXPECT_TRUE(balancer.record(*members[2], Balancer::AttemptOutcome::Unreachable, {}, kStart));
     EXPECT_EQ(balancer.choose(Method::RoundRobin, 0, {}, kStart), members[3]);
     EXPECT_FALSE(balancer.has_fresh({&members[3], 1}, kStart));
-    balancer.record(*members[0], Balancer::Outcome::Fine, {}, kStart);
+    balancer.record(*members[0], Balancer::AttemptOutcome::Fine, {}, kStart);
     EXPECT_EQ(balancer.choose(Method::Hash, 0, {&members[3], 1}, kStart), members[0]);
 }
 

@@ -33,13 +33,13 @@ double distance(const Member& member, uint64_t number) {
 
 }  // namespace
 
-bool Balancer::replace(const std::vector<Place>& places) {
+bool Balancer::replace(const std::vector<MemberAddress>& places) {
     std::map<std::string_view, MemberPtr> earlier;
     for (const MemberPtr& member : members_)
         earlier[member->id] = member;
     members_.clear();
     bool has_new = false;
-    for (const Place& place : places) {
+    for (const MemberAddress& place : places) {
         const auto found = earlier.find(place.id);
         const bool stays = found != earlier.end() && found->second->host == place.host &&
                            found->second->port == place.port;
@@ -100,18 +100,19 @@ bool Balancer::has_fresh(std::span<const MemberPtr> tried, Instant now) const {
                                [&](const auto& one) { return is_fresh(one, tried, now); });
 }
 
-bool Balancer::record(Member& member, Outcome outcome, const Ejection& ejection, Instant now) {
-    if (outcome == Outcome::Fine) {
+bool Balancer::record(Member& member, AttemptOutcome outcome, const Ejection& ejection,
+                      Instant now) {
+    if (outcome == AttemptOutcome::Fine) {
         member.failures = 0;
         member.ejected_until = {};
         return false;
     }
     const auto is_ejected = [now](const MemberPtr& one) { return one->ejected_until > now; };
-    const uint32_t step = outcome == Outcome::Unreachable ? ejection.after : 1;
+    const uint32_t step = outcome == AttemptOutcome::Unreachable ? ejection.after : 1;
     member.failures = std::min(member.failures + step, ejection.after);
     if (ejection.after == 0 || member.failures < ejection.after || member.ejected_until > now)
         return false;
-    if (outcome == Outcome::Failed &&
+    if (outcome == AttemptOutcome::Failed &&
         2 * (std::ranges::count_if(members_, is_ejected) + 1) > std::ssize(members_))
         return false;
     member.ejected_until = now + ejection.time;

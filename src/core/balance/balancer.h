@@ -19,7 +19,7 @@ namespace asterias::balance {
 
 enum class Method : uint8_t { Fewest, RoundRobin, Hash };
 
-struct Place {
+struct MemberAddress {
     std::string id, host;
     uint16_t port = 0, weight = 1;
 };
@@ -44,10 +44,10 @@ struct Ejection {
 
 class Balancer {
 public:
-    enum class Outcome : uint8_t { Fine, Failed, Unreachable };
+    enum class AttemptOutcome : uint8_t { Fine, Failed, Unreachable };
 
     // Keeps what it knows of the members that stay. Returns true if one is new.
-    bool replace(const std::vector<Place>& places);
+    bool replace(const std::vector<MemberAddress>& places);
     const std::vector<MemberPtr>& members() const { return members_; }
 
     // `number` is the hash for Method::Hash, and else a random one. A member in `tried` is chosen
@@ -56,7 +56,7 @@ public:
     // Whether choose() would find a member that is neither tried nor ejected.
     bool has_fresh(std::span<const MemberPtr> tried, Instant now) const;
     // Returns true if this has ejected the member.
-    bool record(Member& member, Outcome outcome, const Ejection& ejection, Instant now);
+    bool record(Member& member, AttemptOutcome outcome, const Ejection& ejection, Instant now);
 
 private:
     template <typename Fits>

@@ -61,7 +61,8 @@ OperationId Kademlia::find_providers(uint64_t position) { return start(Kind::Pro
 OperationId Kademlia::start(Kind kind, uint64_t position, std::string key, Value value) {
     const OperationId id(prng_.next());
     Operation fresh{kind, std::move(key), std::move(value),
-                    Lookup(self(), position, table_.nearest_to(position)), Outcome{id, position}};
+                    Lookup(self(), position, table_.nearest_to(position)),
+                    DhtOutcome{id, position}};
     Operation& operation = operations_.emplace(id, std::move(fresh)).first->second;
     absorb(operation, self(), answer(question_of(operation)));
     advance(operation);
@@ -136,7 +137,7 @@ std::optional<Message> Kademlia::write_of(const Operation& operation) {
 void Kademlia::begin_write(Operation& operation) {
     operation.write = write_of(operation);
     if (!operation.write) return;
-    Outcome& outcome = operation.outcome;
+    DhtOutcome& outcome = operation.outcome;
     const Store* store = std::get_if<Store>(&*operation.write);
     for (const NodeId member : operation.lookup.nearest(kCopies)) {
         if (store && operation.versions[member] == store->value.version) {
@@ -156,7 +157,7 @@ void Kademlia::finish(Operation& operation) {
     const auto owned = operations_.extract(operation.outcome.id);
     if (operation.write) plan_upkeep(operation);
     if (operation.is_upkeep()) return;
-    Outcome& outcome = outcomes_.emplace_back(std::move(operation.outcome));
+    DhtOutcome& outcome = outcomes_.emplace_back(std::move(operation.outcome));
     outcome.nearest = operation.lookup.nearest(1).front();
     outcome.hops = operation.lookup.hops_to(outcome.nearest);
     if (operation.kind == Kind::Get && operation.newest.life_ms > 0)
@@ -279,7 +280,7 @@ void Kademlia::start_upkeep() {
 }
 
 void Kademlia::plan_upkeep(const Operation& ended) {
-    const Outcome& outcome = ended.outcome;
+    const DhtOutcome& outcome = ended.outcome;
     const peer::Members holders = ended.lookup.nearest(kCopies);
     const Instant retry =
         outcome.silent > 0 ? draw_after(kRetryAfter, 2 * kRetryAfter) : Instant::max();

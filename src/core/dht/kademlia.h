@@ -2,7 +2,7 @@
 //
 // The contract is that of core/peer. Each operation is a look-up, and a write then stores at the
 // kCopies nearest members that answered.
-//   1. Each operation that returns an id ends with exactly one Outcome.
+//   1. Each operation that returns an id ends with exactly one DhtOutcome.
 //   2. A put is newer than every value that its look-up has seen, whatever the clocks show.
 //   3. If a member near a key joins or leaves, one holder restores the copies. The others receive
 //      its request, and postpone their own repair.
@@ -32,7 +32,7 @@ inline constexpr Duration kTick = milliseconds(100);
 
 using OperationId = TaggedId<struct OperationIdTag>;
 
-struct Outcome {
+struct DhtOutcome {
     OperationId id;
     uint64_t position = 0;
     NodeId nearest{};
@@ -67,7 +67,7 @@ public:
     void receive(NodeId from, const Message& message);
     // Timeouts count the calls, and lifetimes add up `elapsed`.
     void tick(Duration elapsed = kTick);
-    [[nodiscard]] std::vector<Outcome> take_outcomes() { return std::exchange(outcomes_, {}); }
+    [[nodiscard]] std::vector<DhtOutcome> take_outcomes() { return std::exchange(outcomes_, {}); }
 
     const Records& records() const { return records_; }
 
@@ -78,7 +78,7 @@ private:
         std::string key;
         Value value;  // to be put
         Lookup lookup;
-        Outcome outcome;
+        DhtOutcome outcome;
         Value newest{};
         std::map<NodeId, Version> versions{};
         std::optional<Message> write{};  // set when the look-up has ended
@@ -125,7 +125,7 @@ private:
     std::map<OperationId, Operation> operations_;
     std::map<uint64_t, Announcement> announcements_;
     std::vector<std::string> repairs_;  // keys that were due at the last sweep
-    std::vector<Outcome> outcomes_;
+    std::vector<DhtOutcome> outcomes_;
 };
 
 }  // namespace asterias::dht

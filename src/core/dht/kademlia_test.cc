@@ -51,19 +51,20 @@ protected:
             deliver();
         }
     }
-    Outcome await(Kademlia& core, OperationId id) {
+    DhtOutcome await(Kademlia& core, OperationId id) {
         deliver();
         for (int ticks = 0; ticks < 1000; ++ticks, pass(kTick))
-            for (Outcome& outcome : core.take_outcomes())
+            for (DhtOutcome& outcome : core.take_outcomes())
                 if (outcome.id == id) return std::move(outcome);
         ADD_FAILURE() << "the operation does not end";
         return {};
     }
-    Outcome put(const std::string& key, std::string value, Duration life = kDay, WallTime at = {}) {
+    DhtOutcome put(const std::string& key, std::string value, Duration life = kDay,
+                   WallTime at = {}) {
         Kademlia& core = any();
         return await(core, core.put(key, std::move(value), life, at));
     }
-    Outcome get(const std::string& key) {
+    DhtOutcome get(const std::string& key) {
         Kademlia& core = any();
         return await(core, core.get(key));
     }

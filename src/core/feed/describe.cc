@@ -55,7 +55,7 @@ std::optional<Bytes> ordered_records(const std::vector<kv::Write>& writes) {
     return out.size() > 0 ? std::optional(out.take()) : std::nullopt;
 }
 
-// The record that kv::ring() has put before it deleted its bell.
+// The record that kv::ring() has put before it deleted its notification key.
 std::optional<Bytes> news_in(const Bytes& stored) {
     const auto record = kv::decode_record(stored);
     if (!record || record->type != kv::Type::Internal || record->value.size() > kValueBytesMax)

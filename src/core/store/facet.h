@@ -94,14 +94,14 @@ std::string keyspace_name(Facet facet);
 Facet facet_of(std::string_view keyspace);
 
 // The database numbers within a facet's keyspace.
-inline constexpr uint16_t kFacetDatabase = 0, kLeaseDatabase = 1, kBellDatabase = 2;
+inline constexpr uint16_t kFacetDatabase = 0, kLeaseDatabase = 1, kNotificationDatabase = 2;
 inline const Bytes kFacetKey = Bytes::literal("store");
 
-// Notifies the subscribers of the key `bell`, and stores nothing. The notification carries `news`
-// as its value, unless that value is long or the command is part of a transaction.
-void ring(Run& run, std::string_view bell, Bytes news = {});
-// Nodes listen to this bell for themselves, in a facet whose other subscribers are clients.
-inline constexpr std::string_view kBellOfNodes = "*";
+// Notifies the subscribers of the key `notification_key`, and stores nothing. The notification
+// carries `news` as its value, unless that value is long or the command is part of a transaction.
+void ring(Run& run, std::string_view notification_key, Bytes news = {});
+// Nodes listen to this key for themselves, in a facet whose other subscribers are clients.
+inline constexpr std::string_view kNotificationOfNodes = "*";
 // Notifies all subscribers, whichever key they watch.
 void ring_all(Run& run);
 

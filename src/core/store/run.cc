@@ -89,8 +89,8 @@ void Run::note_garbage() {
     }
 }
 
-void ring(Run& run, std::string_view bell, Bytes news) {
-    const Bytes key = data_key(run.keyspace(), kBellDatabase, bell);
+void ring(Run& run, std::string_view notification_key, Bytes news) {
+    const Bytes key = data_key(run.keyspace(), kNotificationDatabase, notification_key);
     if (!news.empty()) {
         BytesBuilder value(1 + news.size());
         value.push_back(static_cast<uint8_t>(Form::Inline));
@@ -101,7 +101,7 @@ void ring(Run& run, std::string_view bell, Bytes news) {
 }
 
 void ring_all(Run& run) {
-    const Bytes all = database_prefix(run.keyspace(), kBellDatabase);
+    const Bytes all = database_prefix(run.keyspace(), kNotificationDatabase);
     run.remove_range(all, after_prefix(all));
 }
 

@@ -153,7 +153,7 @@ Checked<> Channel::declare(Method method, amqp::Reader& in) {
         step.verb == Verb::Nothing ||
         (step.has(queue::flag::kPassive) && queue::Name::of(step.name).is_for_replies());
     if (!is_free) TRY(line_.permit(command, step));
-    order({std::move(step), [this, answer](const Step& done, const Outcome& outcome) {
+    order({std::move(step), [this, answer](const Step& done, const QueueOutcome& outcome) {
                if (answer) send(reply_to(*answer, done, outcome));
            }});
     return {};
@@ -184,8 +184,9 @@ Checked<> Channel::take_of_transaction(Method method) {
         reply(amqp::method(Method::TxRollbackOk));
     } else {
         consuming_.commit();
-        transaction_.push_back(
-            {{}, [this](const Step&, const Outcome&) { send(amqp::method(Method::TxCommitOk)); }});
+        transaction_.push_back({{}, [this](const Step&, const QueueOutcome&) {
+                                    send(amqp::method(Method::TxCommitOk));
+                                }});
         for (size_t i = 0; i < transaction_.size(); ++i) {
             transaction_[i].joined = transaction_.size() - i;
             order(std::move(transaction_[i]));

@@ -27,7 +27,7 @@ std::string Line::random_name(std::string_view prefix) {
     return name;
 }
 
-Connection::Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
+Connection::Connection(AmqpParts& parts, std::unique_ptr<port::Connection> socket,
                        std::function<void()> destroy)
     : parts_(parts),
       socket_(std::move(socket)),
@@ -176,7 +176,7 @@ void Connection::open() {
     state_ = State::Opening;
     session_ = &parts_.holder.open(*this, {});
     session_->add({{.verb = Verb::Open, .name = Bytes::copy(terms_.host.host)},
-                   [this](const Step&, const Outcome&) {
+                   [this](const Step&, const QueueOutcome&) {
                        state_ = State::Open;
                        send(0, amqp::method(Method::ConnectionOpenOk).short_text(""));
                        mind_pause();

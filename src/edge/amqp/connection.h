@@ -18,7 +18,7 @@ namespace asterias::edge_amqp {
 class Connection final : private port::ConnectionHandler, private Session::Listener, private Line {
 public:
     // `destroy` takes effect after the present callback.
-    Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
+    Connection(AmqpParts& parts, std::unique_ptr<port::Connection> socket,
                std::function<void()> destroy);
     ~Connection() override;
 
@@ -72,7 +72,7 @@ private:
     }
     void on_ended(const amqp::Fault* fault) override;
 
-    Parts& parts() override { return parts_; }
+    AmqpParts& parts() override { return parts_; }
     const Terms& terms() const override { return terms_; }
     void send(uint16_t channel, const amqp::Writer& method) override;
     void send_content(uint16_t channel, const queue::Content& content) override;
@@ -85,7 +85,7 @@ private:
     void fail(const amqp::Fault& fault, Method cause) override;
     void remove(uint16_t channel) override;
 
-    Parts& parts_;
+    AmqpParts& parts_;
     const std::unique_ptr<port::Connection> socket_;
     const port::PeerIdentity peer_;
     const std::function<void()> destroy_;

@@ -83,7 +83,7 @@ Checked<> Consuming::consume(amqp::Reader& in, const Bytes& last_queue) {
     line_.parts().metrics.consumers.add(1);
     // The reply to the same command may bring its first messages.
     outbox_.order(
-        {std::move(step), [this, tag, is_no_wait](const Step& done, const Outcome& outcome) {
+        {std::move(step), [this, tag, is_no_wait](const Step& done, const QueueOutcome& outcome) {
              const auto own = consumers_.find(done.number);
              if (own != consumers_.end()) own->second.candidate = outcome.first;
              if (own != consumers_.end() && !own->second.ack_timeout_ms)
@@ -117,7 +117,7 @@ Checked<> Consuming::cancel(amqp::Reader& in) {
     if (const auto found = tags_.find(tag.view()); found != tags_.end()) {
         const uint64_t number = found->second;
         outbox_.order({{.verb = Verb::Cancel, .number = number},
-                       [this](const Step& done, const Outcome&) { forget(done.number); }});
+                       [this](const Step& done, const QueueOutcome&) { forget(done.number); }});
         is_no_wait ? forget(number) : release_names(*consumers_.find(number));
     }
     if (!is_no_wait)
@@ -132,13 +132,14 @@ Checked<> Consuming::get(amqp::Reader& in, const Bytes& last_queue) {
     if (!in.ok()) return malformed();
     Step step{.verb = Verb::Get, .name = line_.full_name(TRY(queue_or_last(given, last_queue)))};
     TRY(line_.permit(CommandId::QueueTake, step));
-    outbox_.order({std::move(step), [this, is_no_ack](const Step& done, const Outcome& outcome) {
-                       if (outcome.first)
-                           gettings_[outcome.first] = {outcome.second, is_no_ack,
-                                                       to_number(outcome.text.view()), done.name};
-                       else
-                           outbox_.send(amqp::method(Method::BasicGetEmpty).short_text(""));
-                   }});
+    outbox_.order(
+        {std::move(step), [this, is_no_ack](const Step& done, const QueueOutcome& outcome) {
+             if (outcome.first)
+                 gettings_[outcome.first] = {outcome.second, is_no_ack,
+                                             to_number(outcome.text.view()), done.name};
+             else
+                 outbox_.send(amqp::method(Method::BasicGetEmpty).short_text(""));
+         }});
     return {};
 }
 

@@ -126,7 +126,7 @@ Checked<Declaration> read_declaration(Line& line, Method method, amqp::Reader& i
     return made;
 }
 
-amqp::Writer reply_to(Method reply, const Step& step, const Outcome& outcome) {
+amqp::Writer reply_to(Method reply, const Step& step, const QueueOutcome& outcome) {
     amqp::Writer out = amqp::method(reply);
     if (reply == Method::QueueDeclareOk)
         out.short_text(queue::Name::of(step.name).local)

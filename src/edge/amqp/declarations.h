@@ -15,7 +15,7 @@ struct Declaration {
 // has declared last, which an empty name stands for.
 Checked<Declaration> read_declaration(Line& line, Method method, amqp::Reader& in,
                                       Bytes& last_queue);
-amqp::Writer reply_to(Method reply, const Step& step, const Outcome& outcome);
+amqp::Writer reply_to(Method reply, const Step& step, const QueueOutcome& outcome);
 
 // The local name that a method means.
 Checked<Bytes> queue_or_last(const Bytes& given, const Bytes& last_queue);

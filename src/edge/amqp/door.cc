@@ -25,7 +25,7 @@ Metrics::Metrics(Registry& registry)
           "asterias_amqp_blocked_connections",
           "Connections whose messages are held back because a disk or the quota is full.")) {}
 
-Parts::Parts(edge::Gateway& owner, const Options& settings)
+AmqpParts::AmqpParts(edge::Gateway& owner, const Options& settings)
     : gateway(owner),
       options(settings),
       metrics(owner.registry),
@@ -66,7 +66,7 @@ public:
     }
 
     bool inspect(Inspection& inspection) override {
-        management::Place& from = inspection.query.from;
+        management::CensusCursor& from = inspection.query.from;
         for (auto& [id, connection] : connections_.from(from.connection)) {
             if (id != from.connection) from = {from.shard, id};
             if (inspection.is_full() || !connection.inspect(inspection, options_.address.port))
@@ -99,7 +99,7 @@ private:
     }
 
     const Options options_;
-    Parts parts_;
+    AmqpParts parts_;
     edge::Connections<Connection> connections_{
         parts_.gateway.shard, options_, {kConnectionsMax, milliseconds(500)}};
     std::unique_ptr<port::Listener> listener_;

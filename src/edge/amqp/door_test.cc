@@ -29,7 +29,7 @@ struct AmqpDoorTest : edge::DoorBench {
             if (attempts.size() <= errors.size())
                 return kv::Reply::error(errors[attempts.size() - 1]);
         }
-        const auto orders = queue::decode<queue::Orders>(command.values[0]);
+        const auto orders = queue::decode<queue::QueueRequestBatch>(command.values[0]);
         return kv::Reply::bulk(queue::encode(queue::Report{orders.value().steps.size()}));
     }
 
@@ -138,7 +138,7 @@ TEST_F(AmqpDoorTest, AMessageWithoutTheRightDoesNotReachTheStore) {
 TEST_F(AmqpDoorTest, ConnectionsAreClosedWhenTheLeaseCannotBeRenewed) {
     begin();
     is_cut_off = true;
-    world.run_for(queue::kHolderTime - seconds(1));
+    world.run_for(queue::kGatewayLeaseTime - seconds(1));
     EXPECT_EQ(received(), Methods{});
     world.run_for(seconds(1));
     EXPECT_EQ(received(), Methods{Method::ConnectionClose});

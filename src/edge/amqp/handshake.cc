@@ -121,7 +121,8 @@ Checked<> check_host_access(const Terms& terms) {
                                        std::string(terms.user.shown_name()) + "'");
 }
 
-edge::Guard::GiveUp log_in(Parts& parts, const port::PeerIdentity& peer, Credentials credentials,
+edge::Guard::GiveUp log_in(AmqpParts& parts, const port::PeerIdentity& peer,
+                           Credentials credentials,
                            std::move_only_function<void(Checked<edge::User>)> done,
                            std::function<bool()> is_wanted) {
     if (credentials.is_external || !parts.logins.has_users()) {

@@ -24,7 +24,8 @@ Checked<> check_host_access(const Terms& terms);
 
 // Calls `done` once, perhaps before it returns, unless `is_wanted` has become false. Until then
 // `parts` lives.
-edge::Guard::GiveUp log_in(Parts& parts, const port::PeerIdentity& peer, Credentials credentials,
+edge::Guard::GiveUp log_in(AmqpParts& parts, const port::PeerIdentity& peer,
+                           Credentials credentials,
                            std::move_only_function<void(Checked<edge::User>)> done,
                            std::function<bool()> is_wanted);
 

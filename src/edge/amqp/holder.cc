@@ -5,7 +5,7 @@
 
 namespace asterias::edge_amqp {
 
-Session& Holder::open(Session::Listener& listener, Bytes connection) {
+Session& AmqpGatewayLease::open(Session::Listener& listener, Bytes connection) {
     if (id_.empty()) begin();
     Bytes id = amqp::Writer().raw(id_.view()).u64(++last_session_).take();
     auto session =
@@ -13,25 +13,26 @@ Session& Holder::open(Session::Listener& listener, Bytes connection) {
     return *sessions_.emplace(std::move(id), std::move(session)).first->second;
 }
 
-void Holder::remove(const Bytes& id) {
+void AmqpGatewayLease::remove(const Bytes& id) {
     const auto found = sessions_.find(id);
     if (found == sessions_.end()) return;
     gateway.shard.post([session = std::move(found->second)] {});
     sessions_.erase(found);
 }
 
-void Holder::begin() {
+void AmqpGatewayLease::begin() {
     id_ = amqp::Writer().u64(gateway.shard.entropy().next()).take();
     if (feed::Channel* channel = gateway.about.feed)
-        bells_.emplace(*channel,
-                       feed::Selection{.filter = {feed::Filter::Kind::Prefix,
-                                                  Bytes::copy(queue::bell_of_session(id_.view()))},
-                                       .facet = courier.facet},
-                       static_cast<feed::Listener&>(*this));
+        lease_notifications_.emplace(
+            *channel,
+            feed::Selection{.filter = {feed::Filter::Kind::Prefix,
+                                       Bytes::copy(queue::notification_of_session(id_.view()))},
+                            .facet = courier.facet},
+            static_cast<feed::Listener&>(*this));
     // A leader of an earlier version would ignore the time that is asked for.
     const bool may_choose =
         !gateway.about.feed || gateway.about.feed->layout().level() >= kv::Level::Packs;
-    time_ = may_choose ? wanted_time_ : queue::kHolderTime;
+    time_ = may_choose ? wanted_time_ : queue::kGatewayLeaseTime;
     const edge::HeldLease::Terms terms{
         .time = time_,
         .if_ended = "the lease of this node has ended",
@@ -41,27 +42,27 @@ void Holder::begin() {
     lease_.emplace(gateway.shard, static_cast<Owner&>(*this), terms).begin();
 }
 
-void Holder::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
+void AmqpGatewayLease::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
     const Bytes time_ms = Bytes::copy(std::to_string(time_ / milliseconds(1)));
     courier.send_urgent(is_held ? kv::lease_command(courier.facet, kv::LeaseStep::Renew, id_)
                                 : courier.command_of(queue::Call::Hold, {id_, time_ms}),
                         std::move(replied));
 }
 
-void Holder::on_held(const kv::Reply&) {
+void AmqpGatewayLease::on_held(const kv::Reply&) {
     for (const auto& [id, session] : sessions_)
         session->flush_later();
 }
 
-void Holder::release() {
+void AmqpGatewayLease::release() {
     if (!id_.empty())
         courier.send_urgent(courier.command_of(queue::Call::Timer, {id_}), [](const kv::Reply&) {});
     id_ = {};
     lease_.reset();
-    bells_.reset();
+    lease_notifications_.reset();
 }
 
-void Holder::lose(std::string why) {
+void AmqpGatewayLease::lose(std::string why) {
     const amqp::Fault fault{amqp::Code::ConnectionForced, std::move(why)};
     courier.drop_waiting();
     release();
@@ -74,16 +75,16 @@ void Holder::lose(std::string why) {
             found->second->end(&fault);
 }
 
-void Holder::on_event(KeyspaceId, const feed::Event& event) {
+void AmqpGatewayLease::on_event(KeyspaceId, const feed::Event& event) {
     if (!event.names_key()) return ring_all();
-    if (event.database != kv::kBellDatabase) return;
+    if (event.database != kv::kNotificationDatabase) return;
     if (const auto found = sessions_.find(event.key.suffix(1)); found != sessions_.end())
-        found->second->on_bell(event.value);
+        found->second->on_notification(event.value);
 }
 
-void Holder::ring_all() {
+void AmqpGatewayLease::ring_all() {
     for (const auto& [id, session] : sessions_)
-        if (session->has_consumed()) session->on_bell(std::nullopt);
+        if (session->has_consumed()) session->on_notification(std::nullopt);
 }
 
 }  // namespace asterias::edge_amqp

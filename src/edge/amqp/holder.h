@@ -13,9 +13,9 @@
 
 namespace asterias::edge_amqp {
 
-class Holder final : private feed::Listener, private edge::HeldLease::Owner {
+class AmqpGatewayLease final : private feed::Listener, private edge::HeldLease::Owner {
 public:
-    Holder(edge::Gateway& owner, Duration lease_time, kv::Facet group = kv::Facet::Queues)
+    AmqpGatewayLease(edge::Gateway& owner, Duration lease_time, kv::Facet group = kv::Facet::Queues)
         : gateway(owner), courier(owner, group), wanted_time_(lease_time) {}
 
     // It lives until it has told its listener that it has ended, or until it has ended after
@@ -50,7 +50,7 @@ private:
     Bytes id_;         // empty while there is no lease
     uint64_t last_session_ = 0;
     std::map<Bytes, std::unique_ptr<Session>> sessions_;
-    std::optional<feed::Subscription> bells_;
+    std::optional<feed::Subscription> lease_notifications_;
     std::optional<edge::HeldLease> lease_;
 };
 

@@ -24,7 +24,7 @@ struct Terms {
 
 class Line {
 public:
-    virtual Parts& parts() = 0;
+    virtual AmqpParts& parts() = 0;
     virtual const Terms& terms() const = 0;
     virtual void send(uint16_t channel, const amqp::Writer& method) = 0;
     virtual void send_content(uint16_t channel, const queue::Content& content) = 0;

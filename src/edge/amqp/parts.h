@@ -19,17 +19,17 @@ struct Metrics {
     Gauge &connections, &channels, &consumers, &blocked;
 };
 
-struct Parts {
-    Parts(edge::Gateway& owner, const Options& settings);
+struct AmqpParts {
+    AmqpParts(edge::Gateway& owner, const Options& settings);
 
     edge::Gateway& gateway;
     const Options& options;
     Metrics metrics;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;
-    Holder holder{gateway, options.lease};
+    AmqpGatewayLease holder{gateway, options.lease};
     Dispatchers dispatchers{holder, options.lease};
-    // These two and Holder::queued_bytes add up to the AMQP server's buffer memory.
+    // These two and AmqpGatewayLease::queued_bytes add up to the AMQP server's buffer memory.
     size_t unfinished_bytes = 0, unread_bytes = 0;
 };
 

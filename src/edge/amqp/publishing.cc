@@ -128,14 +128,14 @@ Checked<> Publishing::finish() {
     item.step.content.body = body_.take();
     drop_message();
     line_.parts().metrics.published.add();
-    item.then = [this, confirm = has_confirms_ ? ++last_published_ : 0](const Step& step,
-                                                                        const Outcome& outcome) {
+    item.then = [this, confirm = has_confirms_ ? ++last_published_ : 0](
+                    const Step& step, const QueueOutcome& outcome) {
         on_result(step, outcome, confirm);
     };
     return outbox_.order_in_transaction(std::move(item));
 }
 
-void Publishing::on_result(const Step& step, const Outcome& outcome, uint64_t confirm) {
+void Publishing::on_result(const Step& step, const QueueOutcome& outcome, uint64_t confirm) {
     if (outcome.code == queue::kUnroutable && step.has(queue::flag::kMandatory)) {
         // Confirms go first, because some clients match a return to the oldest unconfirmed message.
         send_confirms();

@@ -31,7 +31,7 @@ private:
     Checked<> take_header(const Bytes& payload, const Bytes& reply_queue);
     Checked<> read_properties(amqp::Properties properties, const Bytes& reply_queue);
     Checked<> finish();
-    void on_result(const Step& step, const Outcome& outcome, uint64_t confirm);
+    void on_result(const Step& step, const QueueOutcome& outcome, uint64_t confirm);
 
     Line& line_;
     Outbox& outbox_;

@@ -44,7 +44,7 @@ bool extend(Session::Item& last, const Session::Item& next) {
     return fits;
 }
 
-Session::Session(Holder& holder, Bytes id, Bytes connection, Listener& listener)
+Session::Session(AmqpGatewayLease& holder, Bytes id, Bytes connection, Listener& listener)
     : holder_(holder),
       id_(std::move(id)),
       connection_(std::move(connection)),
@@ -63,7 +63,7 @@ void Session::add(Item item) {
 
 void Session::after_steps(std::move_only_function<void()> action) {
     if (items_.empty()) return action();
-    add({{}, [then = std::move(action)](const Step&, const Outcome&) mutable { then(); }});
+    add({{}, [then = std::move(action)](const Step&, const QueueOutcome&) mutable { then(); }});
 }
 
 void Session::pop_item() {
@@ -129,12 +129,13 @@ void Session::flush() {
 }
 
 void Session::form_command(size_t steps) {
-    queue::Orders orders{.session = id_,
-                         .connection = connection_,
-                         .may_open = !is_open_,
-                         .is_atomic = steps > 0 && items_.front().joined > 0,
-                         .received = received_,
-                         .wants_claims = !will_close_ && listener_ && listener_->wants_claims()};
+    queue::QueueRequestBatch orders{
+        .session = id_,
+        .connection = connection_,
+        .may_open = !is_open_,
+        .is_atomic = steps > 0 && items_.front().joined > 0,
+        .received = received_,
+        .wants_claims = !will_close_ && listener_ && listener_->wants_claims()};
     if (listener_) orders.oldest = std::min(received_, listener_->oldest_claim());
     orders.groups = holder_.gateway.queue_group_count();
     orders.steps.reserve(steps);
@@ -200,10 +201,10 @@ void Session::on_reply(const kv::Reply& reply) {
 }
 
 void Session::take_results(const queue::Report& report) {
-    const Outcome plain;
+    const QueueOutcome plain;
     auto next = report.outcomes.begin();
     for (uint64_t step = 0; step < report.steps_run && !has_ended_; ++step) {
-        const Outcome& outcome =
+        const QueueOutcome& outcome =
             next != report.outcomes.end() && next->step == step ? *next++ : plain;
         if (outcome.is_fatal()) return fail({outcome.code, outcome.text.str()});
         // A callback may append items, which does not invalidate the reference `item`.
@@ -224,7 +225,7 @@ void Session::take_claims(const queue::Report& report) {
     }
 }
 
-void Session::on_bell(const std::optional<Bytes>& news) {
+void Session::on_notification(const std::optional<Bytes>& news) {
     const auto report = news ? queue::decode<queue::Report>(*news) : std::nullopt;
     if (!report)
         was_rung_ = true;

@@ -15,14 +15,14 @@
 
 namespace asterias::edge_amqp {
 
-class Holder;
-using queue::Claim, queue::Outcome, queue::Step, queue::Verb;
+class AmqpGatewayLease;
+using queue::Claim, queue::QueueOutcome, queue::Step, queue::Verb;
 
 inline bool settles(Verb verb) { return verb >= Verb::Ack && verb <= Verb::Return; }
 
 class Session {
 public:
-    using Then = std::move_only_function<void(const Step&, const Outcome&)>;
+    using Then = std::move_only_function<void(const Step&, const QueueOutcome&)>;
     struct Item {
         Step step;
         Then then{};        // called unless the step fails, or the session is abandoned first
@@ -54,7 +54,7 @@ public:
         ~Listener() = default;
     };
 
-    Session(Holder& holder, Bytes id, Bytes connection, Listener& listener);
+    Session(AmqpGatewayLease& holder, Bytes id, Bytes connection, Listener& listener);
     Session(const Session&) = delete;
 
     const Bytes& id() const { return id_; }
@@ -68,9 +68,9 @@ public:
     void abandon();
     void flush_later();
 
-    // Only the Holder calls the next three functions.
+    // Only the AmqpGatewayLease calls the next three functions.
     bool has_consumed() const { return has_consumed_; }
-    void on_bell(const std::optional<Bytes>& news);
+    void on_notification(const std::optional<Bytes>& news);
     void end(const amqp::Fault* fault);
 
 private:
@@ -89,7 +89,7 @@ private:
     bool is_growing() const { return command_->call == queue::Call::GrowingOrders; }
     void set_blocked(std::string_view why);
 
-    Holder& holder_;
+    AmqpGatewayLease& holder_;
     const Bytes id_, connection_;
     Listener* listener_;
     std::deque<Item> items_;

@@ -18,9 +18,9 @@ constexpr size_t kShownLocks = 10;
 
 // A missing bucket gives an empty answer.
 template <typename Question, typename Answer = Question::Answer>
-port::Task<Result<Answer>> ask_store(Errands& errands, Question question) {
+port::Task<Result<Answer>> ask_store(AdminRunner& admin_runner, Question question) {
     kv::Command call = file::command_of(question);
-    const kv::Reply reply = CO_TRY(co_await errands.ask_files(std::move(call)));
+    const kv::Reply reply = CO_TRY(co_await admin_runner.ask_files(std::move(call)));
     auto answer = file::read<Answer>(reply);
     if (answer) co_return std::move(*answer);
     if (answer.error().why == file::Refusal::NoBucket) co_return Answer();
@@ -67,13 +67,14 @@ bool notifies(const file::Bucket& bucket, const file::EventRules& events,
 
 }  // namespace
 
-port::Task<Result<Words>> locked_files(Errands& errands, std::string bucket, WallTime now) {
+port::Task<Result<Words>> locked_files(AdminRunner& admin_runner, std::string bucket,
+                                       WallTime now) {
     const file::FindBucket search{bucket};
-    const file::FoundBucket found = CO_TRY(co_await ask_store(errands, search));
+    const file::FoundBucket found = CO_TRY(co_await ask_store(admin_runner, search));
     Words locked;
     file::ListVersions list{.bucket = bucket};
     for (bool has_more = found.versioning.has_object_lock; has_more;) {
-        const file::Versions page = CO_TRY(co_await ask_store(errands, list));
+        const file::Versions page = CO_TRY(co_await ask_store(admin_runner, list));
         for (const file::Version& version : page.versions) {
             const std::string hindrance = hindrance_of(version.lock, now);
             if (hindrance.empty()) continue;
@@ -92,18 +93,18 @@ port::Task<Result<Words>> locked_files(Errands& errands, std::string bucket, Wal
     co_return locked;
 }
 
-port::Task<Result<OtherBuckets>> other_buckets(Errands& errands, std::string application) {
+port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, std::string application) {
     OtherBuckets found;
     file::ListBuckets list{.with_events = true};
     for (bool has_more = true; has_more;) {
-        const file::Buckets page = CO_TRY(co_await ask_store(errands, list));
+        const file::Buckets page = CO_TRY(co_await ask_store(admin_runner, list));
         has_more = page.has_more;
         for (size_t i = 0; i < page.items.size(); ++i) {
             const std::string& name = list.after = page.items[i].name;
             if (name == application) continue;
             ++found.count;
             const file::ReadSettings read{name};
-            const file::Settings settings = CO_TRY(co_await ask_store(errands, read));
+            const file::Settings settings = CO_TRY(co_await ask_store(admin_runner, read));
             if (policy_admits(settings, application))
                 found.grants.push_back("the policy of the bucket " + name);
             if (acl_admits(settings, application))

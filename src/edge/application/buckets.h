@@ -1,5 +1,6 @@
 // edge/application/buckets.h: what the buckets have that hinders the deletion or the creation of an
-// application. Errors: those of Errands. Threading: one shard. `errands` outlives each task.
+// application. Errors: those of AdminRunner. Threading: one shard. `admin_runner` outlives each
+// task.
 #pragma once
 
 #include "edge/application/errands.h"
@@ -7,7 +8,7 @@
 namespace asterias::edge_application {
 
 // Returns a sentence for each of the first versions that a legal hold or a retention keeps.
-port::Task<Result<Words>> locked_files(Errands& errands, std::string bucket, WallTime now);
+port::Task<Result<Words>> locked_files(AdminRunner& admin_runner, std::string bucket, WallTime now);
 
 struct OtherBuckets {
     uint64_t count = 0;
@@ -15,6 +16,6 @@ struct OtherBuckets {
     // its queues and topics.
     Words grants{};
 };
-port::Task<Result<OtherBuckets>> other_buckets(Errands& errands, std::string application);
+port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, std::string application);
 
 }  // namespace asterias::edge_application

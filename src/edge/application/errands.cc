@@ -43,16 +43,16 @@ Result<kv::Reply> unless_error(kv::Reply reply) {
 
 }  // namespace
 
-Errands::Errands(edge::Gateway& gateway, std::string user_name)
+AdminRunner::AdminRunner(edge::Gateway& gateway, std::string user_name)
     : shard_(gateway.shard), gateway_(gateway.anchor.weak()), user_name_(std::move(user_name)) {}
 
-Result<edge::Gateway*> Errands::gateway() const {
+Result<edge::Gateway*> AdminRunner::gateway() const {
     if (!gateway_.get()) return fail(Errc::Unavailable, std::string(edge::kNotServing));
     if (shard_.clock().now() >= deadline) return fail(Errc::Timeout, "there is more to do");
     return gateway_.get();
 }
 
-port::Task<Result<kv::Reply>> Errands::run(resp::Request command, uint16_t database) {
+port::Task<Result<kv::Reply>> AdminRunner::run(resp::Request command, uint16_t database) {
     edge::Gateway* open = CO_TRY(gateway());
     edge::Call call{.database = database, .user = {.name = user_name_}};
     call.commands.push_back(std::move(command));
@@ -64,7 +64,7 @@ port::Task<Result<kv::Reply>> Errands::run(resp::Request command, uint16_t datab
     co_return unless_error(std::move(outcome.reply));
 }
 
-port::Task<Result<kv::Reply>> Errands::ask_files(kv::Command call) {
+port::Task<Result<kv::Reply>> AdminRunner::ask_files(kv::Command call) {
     edge::Gateway* open = CO_TRY(gateway());
     const auto arrival = std::make_shared<Arrival>(shard_);
     edge::files_of(*open).send(
@@ -74,7 +74,7 @@ port::Task<Result<kv::Reply>> Errands::ask_files(kv::Command call) {
     co_return unless_error(std::move(outcome.reply));
 }
 
-port::Task<Result<Errands::Size>> Errands::size_of(uint16_t database) {
+port::Task<Result<AdminRunner::Size>> AdminRunner::size_of(uint16_t database) {
     edge::SpanProgress span;
     span.command = {.op = kv::Op::Count, .database = database, .number = kv::kCountSize};
     for (;;) {

@@ -15,10 +15,10 @@ namespace asterias::edge_application {
 
 using Words = std::vector<std::string>;
 
-class Errands {
+class AdminRunner {
 public:
     // The audit log and the slow log show `user_name`.
-    Errands(edge::Gateway& gateway, std::string user_name);
+    AdminRunner(edge::Gateway& gateway, std::string user_name);
 
     port::Task<Result<kv::Reply>> run(resp::Request command, uint16_t database = 0);
     // Sends a call of facet/file, which no policy of a bucket can deny. The reply may be a refusal.

@@ -1,6 +1,6 @@
 // edge/application/holdings.h: the data of an application, which is its database, its virtual host,
-// its bucket, and the topics with its prefix. Errors: those of Errands.
-// Threading: one shard. `errands` outlives each task.
+// its bucket, and the topics with its prefix. Errors: those of AdminRunner.
+// Threading: one shard. `admin_runner` outlives each task.
 #pragma once
 
 #include "edge/application/errands.h"
@@ -23,10 +23,10 @@ struct Holdings {
     uint64_t bytes() const { return key_bytes + queue_bytes + topic_bytes + file_bytes; }
 };
 
-port::Task<Result<Holdings>> measure(Errands& errands, Owner owner);
+port::Task<Result<Holdings>> measure(AdminRunner& admin_runner, Owner owner);
 // Creates the virtual host and the bucket, unless they exist.
-port::Task<Result<void>> provide(Errands& errands, Owner owner);
+port::Task<Result<void>> provide(AdminRunner& admin_runner, Owner owner);
 // After an error, another call continues the work. Requires: the application writes no more.
-port::Task<Result<void>> erase(Errands& errands, Owner owner);
+port::Task<Result<void>> erase(AdminRunner& admin_runner, Owner owner);
 
 }  // namespace asterias::edge_application

@@ -24,7 +24,7 @@ public:
     void start() override {}
     bool writes() const override { return false; }
     port::Task<> close() override {
-        errands_.deadline = Instant::min();
+        admin_runner_.deadline = Instant::min();
         scope_.request_stop();
         co_await scope_.close();
     }
@@ -46,7 +46,7 @@ private:
         const bool had_grown = usage.has_grown.exchange(false);
         const Instant began = gateway_.now();
         Owner owner{account->name, account->user.application.database};
-        const auto found = co_await measure(errands_, std::move(owner));
+        const auto found = co_await measure(admin_runner_, std::move(owner));
         const uint64_t quota = quota_of(*account);
         if (found || quota == 0) usage.is_full = quota != 0 && found->bytes() >= quota;
         const bool is_settled = found && !had_grown && !usage.has_grown && !usage.is_full;
@@ -64,7 +64,7 @@ private:
     }
 
     edge::Gateway& gateway_;
-    Errands errands_{gateway_, "(quota)"};
+    AdminRunner admin_runner_{gateway_, "(quota)"};
     port::Scope scope_{gateway_.shard};
     edge::Anchor<QuotaWatch> anchor_{*this};
 };

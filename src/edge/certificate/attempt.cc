@@ -23,20 +23,20 @@ std::unexpected<Error> cancelled() { return fail(Errc::Cancelled, "the attempt w
 
 }  // namespace
 
-Attempt::Attempt(port::Shard& shard, execute::Strategy& store, const Shelf& shelf,
-                 const std::string& name)
+Attempt::Attempt(port::Shard& shard, execute::Strategy& store,
+                 const CertificateCache& certificate_cache, const std::string& name)
     : store_(store),
-      vault_(shelf.vault()),
+      vault_(certificate_cache.vault()),
       name_(name),
-      account_(shelf.account()->serial),
-      stored_(*shelf.all().at(name).text),
-      record_(shelf.all().at(name).record),
-      errand_(shard),
-      client_(errand_, vault_, *shelf.account()) {}
+      account_(certificate_cache.account()->serial),
+      stored_(*certificate_cache.all().at(name).text),
+      record_(certificate_cache.all().at(name).record),
+      task_waits_(shard),
+      client_(task_waits_, vault_, *certificate_cache.account()) {}
 
 // A stopped attempt sends nothing, because a command would create a dropped keyspace again.
 port::Task<Result<>> Attempt::save() {
-    if (errand_.is_stopped()) co_return cancelled();
+    if (task_waits_.is_stopped()) co_return cancelled();
     const certificate::Swap change{std::string(certificate::kPrefix) + name_, stored_,
                                    members::encode(record_).str()};
     saved_.reset();
@@ -45,15 +45,15 @@ port::Task<Result<>> Attempt::save() {
                        Attempt* self = weak.get();
                        if (!self) return;
                        self->saved_ = outcome.reply;
-                       self->errand_.wake();
+                       self->task_waits_.wake();
                    });
     const std::function<bool()> is_answered = [this] { return saved_.has_value(); };
-    co_await errand_.wait(2 * kSaveTime, is_answered);
+    co_await task_waits_.wait(2 * kSaveTime, is_answered);
     is_refused_ = saved_ && saved_->kind == kv::Reply::Kind::Error &&
                   errors::is(saved_->text.view(), errors::OutOfMemory);
     if (is_refused_) co_return fail(Errc::Limit, saved_->text.str());
     if (!saved_ || saved_->kind != kv::Reply::Kind::Integer || saved_->integer != 1) {
-        errand_.stop();
+        task_waits_.stop();
         co_return cancelled();
     }
     stored_ = change.text;
@@ -111,7 +111,7 @@ port::Task<Result<>> Attempt::place_order() {
 // Errors: InvalidArgument if the order is of no further use.
 port::Task<Result<Issued>> Attempt::follow_order() {
     key_ = CO_TRY(vault_.open(renewal().key));
-    const port::Clock& clock = errand_.shard.clock();
+    const port::Clock& clock = task_waits_.shard.clock();
     const Instant deadline = clock.now() + kOrderTimeMax;
     Backoff polls(kFirstPoll, kLongestPoll);
     for (bool has_begun = false;;) {
@@ -134,8 +134,8 @@ port::Task<Result<Issued>> Attempt::follow_order() {
         if (clock.now() + rest > deadline)
             co_return fail(Errc::Timeout,
                            "the CA has not finished the order in time (acme-order-time-max)");
-        co_await errand_.wait(rest);
-        if (errand_.is_stopped()) co_return cancelled();
+        co_await task_waits_.wait(rest);
+        if (task_waits_.is_stopped()) co_return cancelled();
     }
 }
 

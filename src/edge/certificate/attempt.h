@@ -16,15 +16,15 @@ namespace asterias::edge_certificate {
 
 class Attempt {
 public:
-    // The references outlive the attempt. Requires: the shelf has an account, and a certificate of
+    // The references outlive the attempt. Requires: the cache has an account, and a certificate of
     // this name that ACME manages.
-    Attempt(port::Shard& shard, execute::Strategy& store, const Shelf& shelf,
+    Attempt(port::Shard& shard, execute::Strategy& store, const CertificateCache& certificate_cache,
             const std::string& name);
 
     // Errors: Cancelled (it was stopped, or has lost its claim), or a failure that it has stored
     // unless is_refused().
     port::Task<Result<>> run();
-    void stop() { errand_.stop(); }
+    void stop() { task_waits_.stop(); }
 
     const std::string& name() const { return name_; }
     uint64_t account() const { return account_; }
@@ -35,7 +35,7 @@ public:
 
 private:
     certificate::Renewal& renewal() { return *record_.renewal; }
-    int64_t now_ms() const { return errand_.shard.clock().wall().millis(); }
+    int64_t now_ms() const { return task_waits_.shard.clock().wall().millis(); }
     port::Task<Result<>> save();
     port::Task<Result<certificate::Issued>> obtain();
     port::Task<Result<>> place_order();
@@ -52,7 +52,7 @@ private:
     std::string stored_;
     certificate::Certificate record_;
     std::string key_;  // of the next certificate
-    Errand errand_;
+    StoppableWaits task_waits_;
     AcmeClient client_;
     std::optional<kv::Reply> saved_;  // the reply to the last write, once it is known
     bool is_refused_ = false;

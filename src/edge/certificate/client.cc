@@ -55,9 +55,9 @@ port::Task<Result<acme::Response>> AcmeClient::send(std::string_view method, std
     problem_.clear();
     pause_ = {};
     HttpsRequest request{method, std::move(url), account_.authorities, std::move(body)};
-    acme::Response response = CO_TRY(co_await send_https(errand_, std::move(request)));
+    acme::Response response = CO_TRY(co_await send_https(task_waits_, std::move(request)));
     if (acme::is_base64url(response.nonce)) nonce_ = response.nonce;
-    pause_ = response.pause(errand_.shard.clock().wall());
+    pause_ = response.pause(task_waits_.shard.clock().wall());
     if (response.is_success()) co_return response;
     const acme::Problem problem = acme::read_problem(response.body);
     problem_ = problem.type;

@@ -1,7 +1,7 @@
 // edge/certificate/client.h: the signed requests of one ACME account. Reference: RFC 8555,
 // sections 6 and 7.3. The account's URL is not stored: the client looks the account up by its key,
 // and registers the key if the certificate authority (CA) does not know it.
-// Threading: the shard of the errand, one request at a time.
+// Threading: the shard of `task_waits`, one request at a time.
 #pragma once
 
 #include "edge/certificate/errand.h"
@@ -19,9 +19,9 @@ Result<std::string> thumbprint_of(const port::Pki& pki, const std::string& key);
 // Any other error may pass.
 class AcmeClient {
 public:
-    // `errand` outlives the client.
-    AcmeClient(Errand& errand, Vault vault, certificate::Account account)
-        : errand_(errand), vault_(vault), account_(std::move(account)) {}
+    // `task_waits` outlives the client.
+    AcmeClient(StoppableWaits& task_waits, Vault vault, certificate::Account account)
+        : task_waits_(task_waits), vault_(vault), account_(std::move(account)) {}
 
     port::Task<Result<>> log_in();
     // Requires: log_in() has succeeded. An empty payload reads the resource (POST-as-GET).
@@ -37,7 +37,7 @@ private:
     Result<std::string> signed_request(const std::string& url, std::string_view payload);
     Result<std::string> registration() const;
 
-    Errand& errand_;
+    StoppableWaits& task_waits_;
     const Vault vault_;
     const certificate::Account account_;
     acme::Directory directory_;

@@ -9,12 +9,12 @@
 
 namespace asterias::edge_certificate {
 
-class Errand {
+class StoppableWaits {
 public:
-    explicit Errand(port::Shard& home) : shard(home), changed_(home) {}
+    explicit StoppableWaits(port::Shard& home) : shard(home), changed_(home) {}
 
     // Waits until `is_done` returns true, which it checks after each wake(). Returns false if the
-    // time has passed first, or if the errand is stopped.
+    // time has passed first, or if the task is stopped.
     port::Task<bool> wait(Duration most, std::function<bool()> is_done = {}) {
         edge::Timer timer(shard);
         timer.start(most, [this] { wake(); });

@@ -14,17 +14,17 @@ namespace {
 constexpr Duration kDialTime = seconds(5);
 
 // The references outlive the task.
-port::Task<Result<std::unique_ptr<port::Connection>>> dial(Errand& errand,
+port::Task<Result<std::unique_ptr<port::Connection>>> dial(StoppableWaits& task_waits,
                                                            const http::Endpoint& url,
                                                            const std::string& authorities) {
-    port::Net& net = errand.shard.net();
+    port::Net& net = task_waits.shard.net();
     const port::Address server{url.host, url.port};
     const port::ServerTrust trust{.name = url.host, .authorities = authorities};
     const std::vector<port::Address> addresses = CO_TRY(co_await net.look_up(server, kDialTime));
     // The error of the first address is reported, because the resolver prefers that address.
     std::optional<Error> first;
     for (const port::Address& address : addresses) {
-        if (errand.is_stopped()) break;
+        if (task_waits.is_stopped()) break;
         auto made = co_await net.connect_tls(address, trust, kDialTime);
         if (made) co_return std::move(*made);
         if (!first) first = made.error();
@@ -47,18 +47,18 @@ edge::HttpClient::Request http_request_of(const HttpsRequest& request, const htt
 
 }  // namespace
 
-port::Task<Result<acme::Response>> send_https(Errand& errand, HttpsRequest request) {
+port::Task<Result<acme::Response>> send_https(StoppableWaits& task_waits, HttpsRequest request) {
     const http::Endpoint url = CO_TRY(acme::read_url(request.url));
-    auto connection = co_await dial(errand, url, request.authorities);
+    auto connection = co_await dial(task_waits, url, request.authorities);
     if (!connection)
         co_return fail(connection.error().code,
                        url.authority + " cannot be reached: " + connection.error().describe());
-    if (errand.is_stopped()) co_return fail(Errc::Cancelled, "the attempt was stopped");
-    edge::HttpClient client(errand.shard, std::move(*connection));
-    errand.on_stop = [&client] { client.cancel(); };
+    if (task_waits.is_stopped()) co_return fail(Errc::Cancelled, "the attempt was stopped");
+    edge::HttpClient client(task_waits.shard, std::move(*connection));
+    task_waits.on_stop = [&client] { client.cancel(); };
     const http::Response response = co_await client.send(http_request_of(request, url));
-    errand.on_stop = nullptr;
-    if (errand.is_stopped() || (response.failure && response.failure->code == Errc::Timeout))
+    task_waits.on_stop = nullptr;
+    if (task_waits.is_stopped() || (response.failure && response.failure->code == Errc::Timeout))
         co_return fail(Errc::Timeout,
                        url.authority + " has not responded in time (acme-response-time-max)");
     co_return acme::response_of(response);

@@ -1,5 +1,5 @@
 // edge/certificate/https.h: one request to a certificate authority, on a connection of its own.
-// No redirect is followed. Threading: the shard of the errand.
+// No redirect is followed. Threading: the shard of `task_waits`.
 #pragma once
 
 #include "edge/certificate/errand.h"
@@ -14,7 +14,7 @@ struct HttpsRequest {
     std::string body{};       // a JWS, or empty
 };
 
-// `errand` outlives the task. Errors: those of the URL, the network and the response.
-port::Task<Result<acme::Response>> send_https(Errand& errand, HttpsRequest request);
+// `task_waits` outlives the task. Errors: those of the URL, the network and the response.
+port::Task<Result<acme::Response>> send_https(StoppableWaits& task_waits, HttpsRequest request);
 
 }  // namespace asterias::edge_certificate

@@ -14,7 +14,7 @@ std::string normal_host(std::string_view host) {
 
 }  // namespace
 
-void Shelf::refresh() {
+void CertificateCache::refresh() {
     view_.read([this](const names::Copy& copy) {
         const uint64_t version = copy.directory.rules_version();
         if (std::exchange(version_, version) != version) take(copy.directory.rules());
@@ -22,7 +22,7 @@ void Shelf::refresh() {
 }
 
 // Both maps are sorted by name, so one pass finds the differences.
-void Shelf::take(const names::Directory::Rules& rules) {
+void CertificateCache::take(const names::Directory::Rules& rules) {
     using certificate::kPrefix;
     auto own = all_.begin();
     const auto drop = [&] {
@@ -47,7 +47,7 @@ void Shelf::take(const names::Directory::Rules& rules) {
         account_ = members::decode<certificate::Account>(Bytes::copy(*found->second.text));
 }
 
-void Shelf::index(const All::value_type& entry, bool is_added) {
+void CertificateCache::index(const All::value_type& entry, bool is_added) {
     const auto note = [&](Index& to, const std::string& host) {
         if (is_added)
             to.emplace(host, entry.first);
@@ -64,12 +64,12 @@ void Shelf::index(const All::value_type& entry, bool is_added) {
     if (entry.first == certificate::kDefaultName) note(served_, "");
 }
 
-bool Shelf::has_certificates() {
+bool CertificateCache::has_certificates() {
     refresh();
     return !served_.empty();
 }
 
-std::shared_ptr<const port::ServerCertificate> Shelf::choose(std::string_view name) {
+std::shared_ptr<const port::ServerCertificate> CertificateCache::choose(std::string_view name) {
     if (!has_certificates()) return nullptr;
     const std::string host = normal_host(name);
     const std::string wildcard = "*" + host.substr(std::min(host.find('.'), host.size()));
@@ -80,8 +80,8 @@ std::shared_ptr<const port::ServerCertificate> Shelf::choose(std::string_view na
     return choose_for("", false);
 }
 
-std::shared_ptr<const port::ServerCertificate> Shelf::choose_for(const std::string& host,
-                                                                 bool must_be_valid) {
+std::shared_ptr<const port::ServerCertificate> CertificateCache::choose_for(const std::string& host,
+                                                                            bool must_be_valid) {
     const Held* best = nullptr;
     for (auto at = served_.lower_bound({host, ""}); at != served_.end() && at->first == host;
          ++at) {
@@ -95,7 +95,7 @@ std::shared_ptr<const port::ServerCertificate> Shelf::choose_for(const std::stri
 }
 
 // A failure is not remembered, because a reload may bring the master key.
-bool Shelf::load(Held& held) const {
+bool CertificateCache::load(Held& held) const {
     if (held.loaded) return true;
     const certificate::Issued& issued = *held.record.issued;
     if (const auto key = vault_.open(issued.key))
@@ -104,7 +104,8 @@ bool Shelf::load(Held& held) const {
 }
 
 // The response helps only the holder of the account's key, so it is safe to give for any token.
-std::optional<std::string> Shelf::answer_challenge(std::string_view host, std::string_view token) {
+std::optional<std::string> CertificateCache::answer_challenge(std::string_view host,
+                                                              std::string_view token) {
     if (!acme::is_base64url(token)) return std::nullopt;
     refresh();
     const std::string normal = normal_host(host);
@@ -113,10 +114,10 @@ std::optional<std::string> Shelf::answer_challenge(std::string_view host, std::s
     return std::string(token) + "." + account_->thumbprint;
 }
 
-std::shared_ptr<Shelf> make_shelf(edge::Gateway& gateway) {
+std::shared_ptr<CertificateCache> make_certificate_cache(edge::Gateway& gateway) {
     if (!gateway.about.names || !gateway.options.pki) return nullptr;
-    return std::make_shared<Shelf>(*gateway.about.names, gateway.shard.clock(),
-                                   Vault{*gateway.options.pki, gateway.options.cipher});
+    return std::make_shared<CertificateCache>(*gateway.about.names, gateway.shard.clock(),
+                                              Vault{*gateway.options.pki, gateway.options.cipher});
 }
 
 }  // namespace asterias::edge_certificate

@@ -4,7 +4,7 @@
 //    the one named "default". Among several, the one that expires last is chosen.
 // 2. A certificate that is not valid now is chosen only if no valid one has the host.
 // 3. A key is decrypted and parsed at its first handshake, so many certificates delay no start.
-// Threading: one shard. A handshake may keep the shelf after the gateway is gone.
+// Threading: one shard. A handshake may keep the cache after the gateway is gone.
 #pragma once
 
 #include <map>
@@ -20,7 +20,7 @@ class Gateway;
 
 namespace asterias::edge_certificate {
 
-class Shelf final : public port::CertificateChooser {
+class CertificateCache final : public port::CertificateChooser {
 public:
     struct Held {
         std::shared_ptr<const std::string> text;  // the stored form of `record`
@@ -30,7 +30,7 @@ public:
     using All = std::map<std::string, Held, std::less<>>;  // by name
 
     // The references outlive every call.
-    Shelf(const names::View& view, const port::Clock& clock, Vault vault)
+    CertificateCache(const names::View& view, const port::Clock& clock, Vault vault)
         : view_(view), clock_(clock), vault_(vault) {}
 
     bool has_certificates() override;
@@ -63,6 +63,6 @@ private:
 };
 
 // Returns null if the node has no names or no cryptography.
-std::shared_ptr<Shelf> make_shelf(edge::Gateway& gateway);
+std::shared_ptr<CertificateCache> make_certificate_cache(edge::Gateway& gateway);
 
 }  // namespace asterias::edge_certificate

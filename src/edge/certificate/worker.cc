@@ -51,7 +51,7 @@ public:
     explicit CertificateWorker(edge::Gateway& gateway) : gateway_(gateway) {}
 
     void start() override {
-        if (shelf_ && gateway_.about.feed) watch();
+        if (certificate_cache_ && gateway_.about.feed) watch();
     }
     port::Task<> close() override {
         watcher_.reset();
@@ -73,7 +73,7 @@ private:
 
     edge::Gateway& gateway_;
     const Log log_ = gateway_.log.named("acme");
-    const std::shared_ptr<Shelf> shelf_ = make_shelf(gateway_);
+    const std::shared_ptr<CertificateCache> certificate_cache_ = make_certificate_cache(gateway_);
     Figures figures_{gateway_.registry};
     std::optional<Attempt> attempt_;
     Instant rests_until_{};
@@ -93,13 +93,13 @@ void CertificateWorker::watch() {
 }
 
 void CertificateWorker::tick() {
-    shelf_->refresh();
+    certificate_cache_->refresh();
     measure();
-    if (!shelf_->all().empty() || attempt_) timer_.start(kTick, [this] { tick(); });
-    const auto& account = shelf_->account();
+    if (!certificate_cache_->all().empty() || attempt_) timer_.start(kTick, [this] { tick(); });
+    const auto& account = certificate_cache_->account();
     if (attempt_) {
         if (!leads() || !account || account->serial != attempt_->account() ||
-            !shelf_->all().contains(attempt_->name()))
+            !certificate_cache_->all().contains(attempt_->name()))
             attempt_->stop();
         return;
     }
@@ -109,14 +109,14 @@ void CertificateWorker::tick() {
     // A backup can bring certificates into a cluster whose upgrade is not finalized.
     if (gateway_.about.feed->layout().level() < kv::Level::Packs) return;
     if (const std::string* name = most_due()) {
-        attempt_.emplace(gateway_.shard, gateway_.strategy, *shelf_, *name);
+        attempt_.emplace(gateway_.shard, gateway_.strategy, *certificate_cache_, *name);
         scope_.spawn("certificate.attempt", work());
     }
 }
 
 void CertificateWorker::measure() {
     int64_t stored = 0, failing = 0, expires_ms = INT64_MAX;
-    for (const auto& [name, held] : shelf_->all()) {
+    for (const auto& [name, held] : certificate_cache_->all()) {
         const auto& [issued, renewal] = held.record;
         if (renewal && renewal->failures > 0) ++failing;
         if (!issued) continue;
@@ -131,9 +131,9 @@ void CertificateWorker::measure() {
 const std::string* CertificateWorker::most_due() const {
     const std::string* found = nullptr;
     int64_t earliest_ms = now_ms();
-    for (const auto& [name, held] : shelf_->all()) {
+    for (const auto& [name, held] : certificate_cache_->all()) {
         if (!held.record.renewal) continue;
-        const int64_t due_ms = next_attempt_ms(held.record, *shelf_->account());
+        const int64_t due_ms = next_attempt_ms(held.record, *certificate_cache_->account());
         if (due_ms >= earliest_ms) continue;
         earliest_ms = due_ms;
         found = &name;
@@ -159,16 +159,16 @@ port::Task<> CertificateWorker::work() {
 
 Problems CertificateWorker::problems() const {
     Problems found;
-    for (const auto& [name, held] : shelf_->all()) {
+    for (const auto& [name, held] : certificate_cache_->all()) {
         const auto& [issued, renewal] = held.record;
-        if (renewal && !shelf_->account())
+        if (renewal && !certificate_cache_->account())
             found.without_account.push_back(name);
         else if (renewal && renewal->failures > 0)
             found.failing.push_back(name);
         if (!issued) continue;
         if (issued->key.master_key == certificate::kLeftOut)
             found.keyless.push_back(name);
-        else if (!shelf_->vault().has_key_of(issued->key))
+        else if (!certificate_cache_->vault().has_key_of(issued->key))
             found.locked.push_back(name);
         if (issued->not_after_ms < now_ms())
             found.expired.push_back(name);
@@ -181,7 +181,7 @@ Problems CertificateWorker::problems() const {
 std::vector<admin::Finding> CertificateWorker::findings() const {
     std::vector<admin::Finding> all;
     if (!watcher_) return all;
-    shelf_->refresh();
+    certificate_cache_->refresh();
     const Problems found = problems();
     if (!found.locked.empty())
         all.emplace_back(FindingCode::ProxyCertificateLocked,
@@ -206,13 +206,14 @@ std::vector<admin::Finding> CertificateWorker::findings() const {
         all.emplace_back(FindingCode::ProxyCertificateExpiring,
                          named(found.expiring) + " will expire soon", replace);
     if (!found.failing.empty())
-        all.emplace_back(FindingCode::AcmeFailing,
-                         "ACME fails for " + named(found.failing) + ": " +
-                             shelf_->all().at(found.failing.front()).record.renewal->trouble,
-                         "Port 80 of each host must lead to a proxy port of this cluster. The "
-                         "attempts go on with growing pauses. After a repair, run asterias "
-                         "certificate renew " +
-                             found.failing.front() + ".");
+        all.emplace_back(
+            FindingCode::AcmeFailing,
+            "ACME fails for " + named(found.failing) + ": " +
+                certificate_cache_->all().at(found.failing.front()).record.renewal->trouble,
+            "Port 80 of each host must lead to a proxy port of this cluster. The "
+            "attempts go on with growing pauses. After a repair, run asterias "
+            "certificate renew " +
+                found.failing.front() + ".");
     if (!found.without_account.empty())
         all.emplace_back(FindingCode::AcmeFailing,
                          "there is no ACME account to renew " + named(found.without_account),

@@ -97,20 +97,20 @@ void Backend::append_header(BytesBuilder& out, int64_t revision) const {
     out.data()[start - 1] = static_cast<uint8_t>(out.size() - start);
 }
 
-void Backend::run(kv::Command command, Done<kv::Reply> done, Patience patience) {
-    start(std::move(command), AnyDone(std::in_place_index<1>, std::move(done)), patience);
+void Backend::run(kv::Command command, Done<kv::Reply> done, TimeoutKind timeout_kind) {
+    start(std::move(command), AnyDone(std::in_place_index<1>, std::move(done)), timeout_kind);
 }
 
-void Backend::step(kv::Command command, Done<etcd::Stepped> done, Patience patience) {
-    start(std::move(command), AnyDone(std::in_place_index<0>, std::move(done)), patience);
+void Backend::step(kv::Command command, Done<etcd::Stepped> done, TimeoutKind timeout_kind) {
+    start(std::move(command), AnyDone(std::in_place_index<0>, std::move(done)), timeout_kind);
 }
 
-void Backend::start(kv::Command&& command, AnyDone&& done, Patience patience) {
+void Backend::start(kv::Command&& command, AnyDone&& done, TimeoutKind timeout_kind) {
     if (gateway_.command_budget.refuses()) return refuse(done, etcd::kTooManyRequests.status());
     const size_t bytes = execute::bytes_of(command);
     gateway_.command_budget.charge(bytes);
-    Duration most = gateway_.options.command_timeout / (patience == Patience::Brief ? 2 : 1);
-    if (patience == Patience::Lasting) most += kLastingTime;
+    Duration most = gateway_.options.command_timeout / (timeout_kind == TimeoutKind::Brief ? 2 : 1);
+    if (timeout_kind == TimeoutKind::Lasting) most += kLastingTime;
     if (waiting_.empty() && !gateway_.reply_budget.full())
         return send(std::move(command), std::move(done), bytes, most);
     waiting_.push_back({std::move(command), std::move(done), bytes, gateway_.now(), most});
@@ -187,13 +187,13 @@ void Backend::hand_out_large() {
     hand_out(first.reply, bytes, first.done);
 }
 
-void Backend::read_directory(Done<etcd::Directory> done, Patience patience) {
+void Backend::read_directory(Done<etcd::Directory> done, TimeoutKind timeout_kind) {
     step(
         etcd::command_of(etcd::Step::Directory, etcd::Effect::Reads),
         [this, then = std::move(done)](Answered<etcd::Stepped> stepped) mutable {
             take_directory(std::move(stepped), true, std::move(then));
         },
-        patience);
+        timeout_kind);
 }
 
 void Backend::take_directory(Answered<etcd::Stepped> stepped, bool may_announce,

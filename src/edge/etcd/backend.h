@@ -33,14 +33,16 @@ public:
     void open(uint16_t port);
     // A brief command gives up after half of command-timeout, before etcdctl does. A lasting one
     // waits a minute longer, for a caller that has to learn whether it took effect.
-    enum class Patience : uint8_t { Usual, Brief, Lasting };
-    void run(kv::Command command, Done<kv::Reply> done, Patience patience = Patience::Usual);
-    void step(kv::Command command, Done<etcd::Stepped> done, Patience patience = Patience::Usual);
+    enum class TimeoutKind : uint8_t { Usual, Brief, Lasting };
+    void run(kv::Command command, Done<kv::Reply> done,
+             TimeoutKind timeout_kind = TimeoutKind::Usual);
+    void step(kv::Command command, Done<etcd::Stepped> done,
+              TimeoutKind timeout_kind = TimeoutKind::Usual);
     void step(etcd::Step step, etcd::Effect effect, Bytes message, Done<etcd::Stepped> done) {
         this->step(etcd::command_of(step, effect, std::move(message)), std::move(done));
     }
     // Stores the port of this node and a secret first, if the directory lacks them.
-    void read_directory(Done<etcd::Directory> done, Patience patience = Patience::Usual);
+    void read_directory(Done<etcd::Directory> done, TimeoutKind timeout_kind = TimeoutKind::Usual);
 
     // From the latest answers. The evidence is that of the store.
     const etcd::Directory& directory() const { return directory_; }
@@ -68,7 +70,7 @@ private:
         AnyDone done;
     };
 
-    void start(kv::Command&& command, AnyDone&& done, Patience patience);
+    void start(kv::Command&& command, AnyDone&& done, TimeoutKind timeout_kind);
     void send_waiting();
     void send(kv::Command&& command, AnyDone&& done, size_t bytes, Duration time);
     void hand_out(kv::Reply& reply, size_t bytes, AnyDone& done);

@@ -37,7 +37,7 @@ std::string error_line(const Status& status) {
 
 }  // namespace
 
-Call::Call(Connection& connection, grpc::StreamId stream, const grpc::Head& head)
+EtcdCall::EtcdCall(Connection& connection, grpc::StreamId stream, const grpc::Head& head)
     : connection_(connection),
       parts_(connection.parts()),
       stream_(stream),
@@ -55,14 +55,14 @@ Call::Call(Connection& connection, grpc::StreamId stream, const grpc::Head& head
     if (!is_stream()) owed_since_ = parts_.gateway.now();
 }
 
-Call::~Call() {
+EtcdCall::~EtcdCall() {
     if (counts_) counts_->count_end(is_finished_ ? code_ : Code::Cancelled);
     --parts_.calls;
     connection_.hold(held_, 0);
 }
 
 // Refuses requests with an Origin header, because any web page can POST to a loopback port.
-void Call::route(const grpc::Head& head) {
+void EtcdCall::route(const grpc::Head& head) {
     auto found = find_method(head.method, head.path, is_json_);
     if (head.header("origin"))
         found = grpc::refused(Code::PermissionDenied, "asterias: a web page may not use this port");
@@ -77,32 +77,32 @@ void Call::route(const grpc::Head& head) {
         (counts_ = &parts_.call_counts.of(*method_))->count_start();
 }
 
-bool Call::needs_login() const {
+bool EtcdCall::needs_login() const {
     return method_->needs_login ||
            (method_->run == serve_metrics_page && !parts_.options.has_open_metrics);
 }
 
-const port::PeerIdentity& Call::peer() const { return connection_.peer(); }
-bool Call::is_full() { return connection_.is_full(stream_); }
-bool Call::may_send(size_t bytes) const { return connection_.may_send(bytes); }
+const port::PeerIdentity& EtcdCall::peer() const { return connection_.peer(); }
+bool EtcdCall::is_full() { return connection_.is_full(stream_); }
+bool EtcdCall::may_send(size_t bytes) const { return connection_.may_send(bytes); }
 
-WatchStream& Call::watches() {
+WatchStream& EtcdCall::watches() {
     if (!watches_) watches_ = std::make_unique<WatchStream>(*this);
     return *watches_;
 }
 
-void Call::repeat() {
+void EtcdCall::repeat() {
     parts_.gateway.shard.timers().after(kRepeatPause, [self = weak()] {
-        Call* call = self.get();
+        EtcdCall* call = self.get();
         if (!call || call->is_finished_) return;
         if (!call->may_send(kSmallBytes + 1)) return call->repeat();
         call->method_->run(*call, call->request_);
     });
 }
 
-void Call::keep(std::unique_ptr<Waiter> waiter) { waiter_ = std::move(waiter); }
+void EtcdCall::keep(std::unique_ptr<Waiter> waiter) { waiter_ = std::move(waiter); }
 
-Status Call::denial(std::string_view key) const {
+Status EtcdCall::denial(std::string_view key) const {
     constexpr size_t kShownBytes = 256;
     parts_.access.logins().record_refusal(
         peer(), {key.empty() ? "command" : "key", "toplevel",
@@ -111,24 +111,24 @@ Status Call::denial(std::string_view key) const {
     return etcd::kPermissionDenied.status();
 }
 
-void Call::hold() {
+void EtcdCall::hold() {
     if (!connection_.hold(std::exchange(held_, reader_.held_bytes()), reader_.held_bytes()))
         fail(etcd::kTooManyRequests.status());
 }
 
-void Call::on_data(const Bytes& data) {
+void EtcdCall::on_data(const Bytes& data) {
     if (is_finished_ || (!is_stream() && started_ > 0)) return;
     reader_.add(data.view());
     unconsumed_ += data.size();
     pump();
 }
 
-void Call::on_end() {
+void EtcdCall::on_end() {
     has_input_ended_ = true;
     if (is_stream() || started_ == 0) pump();
 }
 
-void Call::on_room() {
+void EtcdCall::on_room() {
     if (watches_) watches_->on_room();
     if (waiter_) waiter_->on_room();
     if (large_) large_->on_room();
@@ -137,7 +137,7 @@ void Call::on_room() {
 
 // Not called when only the head has arrived: a refusal before the body would force HTTP/1.1 to
 // close the connection.
-void Call::pump() {
+void EtcdCall::pump() {
     if (is_finished_ || std::exchange(is_pumping_, true)) return;
     if (!method_) fail(refusal_);
     if (method_ && needs_login() && login_ == Login::None) {
@@ -146,7 +146,7 @@ void Call::pump() {
         if (known)
             user_ = *known;
         else
-            connection_.identify(token_, then<edge::User>([](Call& call, edge::User user) {
+            connection_.identify(token_, then<edge::User>([](EtcdCall& call, edge::User user) {
                                      call.user_ = std::move(user);
                                      call.login_ = Login::Done;
                                      call.pump();
@@ -159,7 +159,7 @@ void Call::pump() {
 }
 
 // Returns false if the call has to wait.
-bool Call::take_request() {
+bool EtcdCall::take_request() {
     if (is_stream() ? running_ >= method_->at_once || is_full() : started_ > 0) return false;
     const auto message = reader_.next();
     if (!message) {
@@ -178,14 +178,14 @@ bool Call::take_request() {
 
 // Watches continue after the last request of their stream. Patroni ignores the cancellation of a
 // watch, and reads its keys again only when the response ends.
-void Call::conclude_input() {
+void EtcdCall::conclude_input() {
     if (reader_.held_bytes() > 0 || (started_ == 0 && !is_stream() && !is_json_))
         return fail({Code::InvalidArgument, "the request is incomplete"});
     if (started_ == 0 && !is_stream()) return start(Bytes::literal("{}"));
     if (running_ == 0 && (!watches_ || (is_json_ && watches_->has_lost_all()))) finish({});
 }
 
-void Call::start(const Bytes& message) {
+void EtcdCall::start(const Bytes& message) {
     ++started_;
     ++running_;
     owed_since_.reset();
@@ -199,13 +199,13 @@ void Call::start(const Bytes& message) {
     method_->run(*this, *request);
 }
 
-void Call::tick(Instant now) {
+void EtcdCall::tick(Instant now) {
     if (large_) large_->tick(now);
     if (owed_since_ && login_ != Login::Asked && now - *owed_since_ > kRequestTimeout)
         fail({Code::DeadlineExceeded, "the request did not arrive within etcd-request-timeout"});
 }
 
-void Call::review_user() {
+void EtcdCall::review_user() {
     if (login_ != Login::Done || (!is_stream() && started_ > 0 && !waiter_)) return;
     auto user = parts_.access.renewed(user_);
     if (!user) return fail(etcd::kInvalidToken.status());
@@ -214,13 +214,13 @@ void Call::review_user() {
     if (waiter_) waiter_->review_rights();
 }
 
-void Call::wind_up() {
+void EtcdCall::wind_up() {
     if (watches_ || waiter_ || (!has_input_ended_ && (is_stream() || started_ == 0)))
         fail(etcd::kStopped.status());
 }
 
 // The header is the first field of every response, so the two encodings can be concatenated.
-Bytes Call::message_of(std::optional<int64_t> revision, const Bytes& body) const {
+Bytes EtcdCall::message_of(std::optional<int64_t> revision, const Bytes& body) const {
     BytesBuilder message(grpc::kPrefixBytes + Backend::kHeaderBytesMost + body.size());
     if (!is_json_) message.extend(grpc::kPrefixBytes);
     if (revision) parts_.backend.append_header(message, *revision);
@@ -229,11 +229,13 @@ Bytes Call::message_of(std::optional<int64_t> revision, const Bytes& body) const
     return message.take();
 }
 
-void Call::send(int64_t revision, const Bytes& message) { write(message_of(revision, message)); }
+void EtcdCall::send(int64_t revision, const Bytes& message) {
+    write(message_of(revision, message));
+}
 
-void Call::send_bare(const Bytes& message) { write(message_of(std::nullopt, message)); }
+void EtcdCall::send_bare(const Bytes& message) { write(message_of(std::nullopt, message)); }
 
-void Call::write(Bytes message) {
+void EtcdCall::write(Bytes message) {
     if (is_finished_) return;
     if (is_json_) return write_json(message);
     grpc::Transport& transport = connection_.transport();
@@ -242,7 +244,7 @@ void Call::write(Bytes message) {
     connection_.on_output();
 }
 
-void Call::write_json(const Bytes& message) {
+void EtcdCall::write_json(const Bytes& message) {
     const auto text = method_->response_to_json(message);
     if (!text) return fail({Code::Internal, text.error().context});
     if (!is_stream()) return answer_page(200, kJsonType, *text);
@@ -253,12 +255,12 @@ void Call::write_json(const Bytes& message) {
     connection_.on_output();
 }
 
-void Call::done() {
+void EtcdCall::done() {
     --running_;
     is_stream() ? pump() : finish({});
 }
 
-void Call::answer(int64_t revision, const Bytes& message) {
+void EtcdCall::answer(int64_t revision, const Bytes& message) {
     if (is_json_ || is_stream() || has_begun_ || is_finished_) {
         send(revision, message);
         return done();
@@ -268,12 +270,12 @@ void Call::answer(int64_t revision, const Bytes& message) {
     abandon();
 }
 
-void Call::answer(std::unique_ptr<LargeResponse> response) {
+void EtcdCall::answer(std::unique_ptr<LargeResponse> response) {
     large_ = std::move(response);
     large_->gather();
 }
 
-void Call::begin_pieces(size_t bytes) {
+void EtcdCall::begin_pieces(size_t bytes) {
     if (is_finished_) return;
     if (!std::exchange(has_begun_, true))
         connection_.transport().begin(stream_, content_type(is_json_ ? kJsonType : kGrpcType));
@@ -283,13 +285,13 @@ void Call::begin_pieces(size_t bytes) {
     send_piece(prefix.take());
 }
 
-void Call::send_piece(Bytes piece) {
+void EtcdCall::send_piece(Bytes piece) {
     if (is_finished_ || piece.empty()) return;
     connection_.transport().send(stream_, std::move(piece));
     connection_.on_output();
 }
 
-void Call::answer_page(int status, std::string_view type, std::string_view text) {
+void EtcdCall::answer_page(int status, std::string_view type, std::string_view text) {
     if (is_finished_) return;
     connection_.transport().answer(stream_, status, content_type(type), Bytes::copy(text));
     abandon();
@@ -297,7 +299,7 @@ void Call::answer_page(int status, std::string_view type, std::string_view text)
 
 // The Go client and jetcd drop all watches of a stream after any error but Unavailable. They also
 // drop them after kNoLeader, which etcd sends only to a watch that requires a leader.
-void Call::fail(const Status& status) {
+void EtcdCall::fail(const Status& status) {
     parts_.metrics.errors.add(!is_finished_);
     if (!is_finished_) parts_.gateway.recorder.count_refusal(status.message);
     if (method_ && method_->run == serve_watch && !needs_leader_ &&
@@ -307,7 +309,7 @@ void Call::fail(const Status& status) {
     finish(is_overload ? Status{Code::Unavailable, status.message} : status);
 }
 
-void Call::finish(const Status& status) {
+void EtcdCall::finish(const Status& status) {
     if (is_finished_) return;
     grpc::Transport& transport = connection_.transport();
     code_ = status.code;
@@ -328,12 +330,12 @@ void Call::finish(const Status& status) {
     abandon();
 }
 
-void Call::cancel() {
+void EtcdCall::cancel() {
     if (!is_finished_) code_ = Code::Cancelled;
     abandon();
 }
 
-void Call::abandon() {
+void EtcdCall::abandon() {
     if (!std::exchange(is_finished_, true)) connection_.on_finished(stream_);
 }
 

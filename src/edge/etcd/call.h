@@ -17,11 +17,11 @@ class LargeResponse;
 class Waiter;
 class WatchStream;
 
-class Call {
+class EtcdCall {
 public:
-    Call(Connection& connection, grpc::StreamId stream, const grpc::Head& head);
-    Call(const Call&) = delete;
-    ~Call();
+    EtcdCall(Connection& connection, grpc::StreamId stream, const grpc::Head& head);
+    EtcdCall(const EtcdCall&) = delete;
+    ~EtcdCall();
 
     void on_data(const Bytes& data);
     void on_end();
@@ -35,7 +35,7 @@ public:
     bool has_watches() const { return watches_ != nullptr; }
 
     // The handlers of etcd's methods use the following functions.
-    Parts& parts() const { return parts_; }
+    EtcdParts& parts() const { return parts_; }
     const port::PeerIdentity& peer() const;
     const edge::User& user() const { return user_; }
     // Returns true if the client has asked for an error while the cluster has no leader.
@@ -76,12 +76,12 @@ public:
     template <typename T, typename Action>
     Done<T> then(Action action) {
         return [self = anchor_.weak(), action = std::move(action)](Answered<T> result) mutable {
-            Call* call = self.get();
+            EtcdCall* call = self.get();
             if (!call || call->is_finished_) return;
             result ? action(*call, std::move(*result)) : call->fail(result.error());
         };
     }
-    edge::Weak<Call> weak() const { return anchor_.weak(); }
+    edge::Weak<EtcdCall> weak() const { return anchor_.weak(); }
 
 private:
     enum class Login : uint8_t { None, Asked, Done };
@@ -101,7 +101,7 @@ private:
     bool needs_login() const;
 
     Connection& connection_;
-    Parts& parts_;
+    EtcdParts& parts_;
     const grpc::StreamId stream_;
     const bool is_json_;
     const Method* method_ = nullptr;
@@ -121,7 +121,7 @@ private:
     std::unique_ptr<WatchStream> watches_;
     std::unique_ptr<LargeResponse> large_;
     std::unique_ptr<Waiter> waiter_;
-    edge::Anchor<Call> anchor_{*this};
+    edge::Anchor<EtcdCall> anchor_{*this};
 };
 
 }  // namespace asterias::edge_etcd

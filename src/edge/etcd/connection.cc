@@ -11,7 +11,7 @@ constexpr Duration kRecountDelay = milliseconds(2);
 
 }  // namespace
 
-Connection::Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
+Connection::Connection(EtcdParts& parts, std::unique_ptr<port::Connection> socket,
                        std::function<void()> destroy)
     : parts_(parts),
       socket_(std::move(socket)),
@@ -58,7 +58,7 @@ port::Consumed Connection::on_data(const Bytes& available) {
 void Connection::take_events() {
     for (const grpc::Event& event : transport_->take_events()) {
         if (event.kind == grpc::Event::Kind::Head) {
-            Call& call =
+            EtcdCall& call =
                 calls_.try_emplace(event.stream, *this, event.stream, event.head).first->second;
             if (is_closing_) call.fail(etcd::kStopped.status());
             if (parts_.calls > kCallsMax) {

@@ -1,5 +1,5 @@
 // edge/etcd/connection.h: one connection of the etcd door. Its first bytes decide between HTTP/2
-// and HTTP/1.1, and each of its streams is a Call.
+// and HTTP/1.1, and each of its streams is an EtcdCall.
 // 1. A call is destroyed only in flush() or with the connection, never inside a call of its own.
 // 2. The connection reads nothing while the socket holds much that the client has not taken.
 // Threading: one shard.
@@ -15,7 +15,7 @@ namespace asterias::edge_etcd {
 class Connection final : private port::ConnectionHandler {
 public:
     // `destroy` takes effect after the present callback.
-    Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
+    Connection(EtcdParts& parts, std::unique_ptr<port::Connection> socket,
                std::function<void()> destroy);
     ~Connection() override;
 
@@ -33,7 +33,7 @@ public:
     void tick();
 
     // For its calls.
-    Parts& parts() const { return parts_; }
+    EtcdParts& parts() const { return parts_; }
     const port::PeerIdentity& peer() const { return peer_; }
     grpc::Transport& transport() const { return *transport_; }
     // Returns null unless identify() has found the user of this token last.
@@ -64,7 +64,7 @@ private:
     void flush();
     void end();
 
-    Parts& parts_;
+    EtcdParts& parts_;
     const std::unique_ptr<port::Connection> socket_;
     const port::PeerIdentity peer_;
     const Instant began_;
@@ -80,7 +80,7 @@ private:
     bool is_closing_ = false, has_ended_ = false;
     std::vector<grpc::StreamId> finished_;
     std::set<grpc::StreamId> full_;
-    std::map<grpc::StreamId, Call> calls_;
+    std::map<grpc::StreamId, EtcdCall> calls_;
     edge::Timer recount_;
     edge::Anchor<Connection> anchor_{*this};
 };

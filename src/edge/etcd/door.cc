@@ -84,7 +84,7 @@ private:
         connections_.add(parts_, std::move(socket));
     }
 
-    Parts parts_;
+    EtcdParts parts_;
     uint64_t ticks_ = 0;
     edge::Connections<Connection> connections_{
         parts_.gateway.shard, parts_.options, {.count_max = kConnectionsMax, .after_ticks = [this] {

@@ -8,7 +8,8 @@
 namespace asterias::edge_etcd {
 namespace {
 
-void answer_step(Call& call, etcd::Step step, etcd::Effect effect, const etcd::Stepped& stepped) {
+void answer_step(EtcdCall& call, etcd::Step step, etcd::Effect effect,
+                 const etcd::Stepped& stepped) {
     constexpr size_t kShortBytes = 1024;
     const bool is_read = effect == etcd::Effect::Reads;
     const size_t bytes = stepped.message.size();
@@ -26,7 +27,7 @@ void answer_step(Call& call, etcd::Step step, etcd::Effect effect, const etcd::S
 }
 
 // A range that is too long for one reply, or for one command on a slow machine, is read in pages.
-void continue_range(Call& call, const Status& status) {
+void continue_range(EtcdCall& call, const Status& status) {
     const auto request = read_request<etcd::RangeRequest>(call, call.request());
     if (!request) return;
     if (!errors::is(status.message, errors::EtcdResponseTooLarge) &&
@@ -38,7 +39,7 @@ void continue_range(Call& call, const Status& status) {
 
 // The store receives the bytes that were checked here.
 template <etcd::Message Request>
-void serve_keys(Call& call, etcd::Step step, const Bytes& bytes) {
+void serve_keys(EtcdCall& call, etcd::Step step, const Bytes& bytes) {
     const auto request = read_request<Request>(call, bytes);
     if (!request) return;
     Answered<> checked;
@@ -67,11 +68,11 @@ void serve_keys(Call& call, etcd::Step step, const Bytes& bytes) {
 
 }  // namespace
 
-void pass_on(Call& call, etcd::Step step, etcd::Effect effect, Bytes message, Bytes only_user) {
+void pass_on(EtcdCall& call, etcd::Step step, etcd::Effect effect, Bytes message, Bytes only_user) {
     call.parts().backend.step(
         etcd::command_of(step, effect, std::move(message), std::move(only_user)),
         [self = call.weak(), step, effect](const Answered<etcd::Stepped>& stepped) {
-            Call* same = self.get();
+            EtcdCall* same = self.get();
             if (!same || same->is_finished()) return;
             if (stepped) return answer_step(*same, step, effect, *stepped);
             if (step == etcd::Step::Range) return continue_range(*same, stepped.error());
@@ -79,28 +80,28 @@ void pass_on(Call& call, etcd::Step step, etcd::Effect effect, Bytes message, By
         });
 }
 
-void serve_range(Call& call, const Bytes& bytes) {
+void serve_range(EtcdCall& call, const Bytes& bytes) {
     serve_keys<etcd::RangeRequest>(call, etcd::Step::Range, bytes);
 }
 
-void serve_put(Call& call, const Bytes& bytes) {
+void serve_put(EtcdCall& call, const Bytes& bytes) {
     serve_keys<etcd::PutRequest>(call, etcd::Step::Put, bytes);
 }
 
-void serve_delete(Call& call, const Bytes& bytes) {
+void serve_delete(EtcdCall& call, const Bytes& bytes) {
     serve_keys<etcd::DeleteRangeRequest>(call, etcd::Step::DeleteRange, bytes);
 }
 
-void serve_txn(Call& call, const Bytes& bytes) {
+void serve_txn(EtcdCall& call, const Bytes& bytes) {
     serve_keys<etcd::TxnRequest>(call, etcd::Step::Txn, bytes);
 }
 
-void serve_compact(Call& call, const Bytes& bytes) {
+void serve_compact(EtcdCall& call, const Bytes& bytes) {
     if (!may(call.user(), etcd::Use::Delete, {})) return call.fail(call.denial({}));
     pass_on(call, etcd::Step::Compact, etcd::Effect::Frees, bytes);
 }
 
-void serve_import(Call& call, const Bytes& bytes) {
+void serve_import(EtcdCall& call, const Bytes& bytes) {
     using Action = etcd::ImportRequest::Action;
     for (const etcd::Use use : {etcd::Use::Read, etcd::Use::Put, etcd::Use::Delete})
         if (!may(call.user(), use, {})) return call.fail(call.denial({}));
@@ -113,7 +114,7 @@ void serve_import(Call& call, const Bytes& bytes) {
             bytes);
 }
 
-void serve_watch(Call& call, const Bytes& bytes) {
+void serve_watch(EtcdCall& call, const Bytes& bytes) {
     if (const auto request = read_request<etcd::WatchRequest>(call, bytes))
         call.watches().take(*request);
 }

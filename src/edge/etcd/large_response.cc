@@ -10,7 +10,7 @@ constexpr Duration kLatePageTime = seconds(60);  // for which a busy leader is a
 
 }  // namespace
 
-LargeResponse::LargeResponse(Call& call, etcd::Completion completion, bool has_written)
+LargeResponse::LargeResponse(EtcdCall& call, etcd::Completion completion, bool has_written)
     : call_(call),
       completion_(std::move(completion)),
       has_written_(has_written),

@@ -11,7 +11,7 @@ namespace asterias::edge_etcd {
 class LargeResponse {
 public:
     // The call owns this. `has_written` is true if its request may have changed keys.
-    LargeResponse(Call& call, etcd::Completion completion, bool has_written);
+    LargeResponse(EtcdCall& call, etcd::Completion completion, bool has_written);
 
     // Answers the call, or fails it.
     void gather();
@@ -23,7 +23,7 @@ private:
     void take(const Answered<etcd::Stepped>& read);
     void give_up(const Status& status);
 
-    Call& call_;
+    EtcdCall& call_;
     std::optional<etcd::Completion> completion_;  // until the response is sent
     const bool has_written_;
     std::deque<Bytes> pieces_;

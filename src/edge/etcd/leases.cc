@@ -5,7 +5,7 @@
 namespace asterias::edge_etcd {
 namespace {
 
-etcd::LeaseOrder order_of(const Call& call, int64_t id, etcd::Use use) {
+etcd::LeaseOrder order_of(const EtcdCall& call, int64_t id, etcd::Use use) {
     return {.id = id,
             .user = Bytes::copy(call.user().shown_name()),
             .is_only_own = !may(call.user(), use, {})};
@@ -13,10 +13,10 @@ etcd::LeaseOrder order_of(const Call& call, int64_t id, etcd::Use use) {
 
 // `action` receives the milliseconds that are left, or nullopt if the lease has ended.
 template <typename Action>
-void ask_timer(Call& call, kv::LeaseStep step, int64_t id, Action action) {
+void ask_timer(EtcdCall& call, kv::LeaseStep step, int64_t id, Action action) {
     call.parts().backend.run(
         kv::lease_command(kv::Facet::Etcd, step, etcd::timer_name(id)),
-        call.then<kv::Reply>([action](Call& same, const kv::Reply& reply) mutable {
+        call.then<kv::Reply>([action](EtcdCall& same, const kv::Reply& reply) mutable {
             // The timer of a lease that is being revoked in steps runs for a millisecond.
             const bool lasts = reply.items.size() == 2 && reply.items[1].integer >= 1000;
             action(same, lasts ? std::optional(reply.items[0].integer) : std::nullopt);
@@ -24,22 +24,23 @@ void ask_timer(Call& call, kv::LeaseStep step, int64_t id, Action action) {
 }
 
 // The header has a revision from before the renewal, because a later one may have ended the lease.
-void renew(Call& call, int64_t id) {
+void renew(EtcdCall& call, int64_t id) {
     const int64_t revision = call.parts().backend.revision();
     ask_timer(call, kv::LeaseStep::Renew, id,
-              [id, revision](Call& same, std::optional<int64_t> left_ms) {
+              [id, revision](EtcdCall& same, std::optional<int64_t> left_ms) {
                   const etcd::LeaseResponse response{.id = id, .ttl = left_ms.value_or(0) / 1000};
                   same.answer(revision, etcd::encode(response));
               });
 }
 
 // A lease with many keys ends in several steps, and its client is answered after the last one.
-void revoke_all_keys(Call& call, const etcd::LeaseOrder& order) {
-    auto go_on = call.then<etcd::Stepped>([id = order.id](Call& same, const etcd::Stepped& step) {
-        if (etcd::decode<etcd::Revoked>(step.message).value_or(etcd::Revoked()).has_more)
-            return revoke_all_keys(same, {.id = id, .is_continued = true});
-        same.answer(step.revision, {});
-    });
+void revoke_all_keys(EtcdCall& call, const etcd::LeaseOrder& order) {
+    auto go_on =
+        call.then<etcd::Stepped>([id = order.id](EtcdCall& same, const etcd::Stepped& step) {
+            if (etcd::decode<etcd::Revoked>(step.message).value_or(etcd::Revoked()).has_more)
+                return revoke_all_keys(same, {.id = id, .is_continued = true});
+            same.answer(step.revision, {});
+        });
     call.parts().backend.step(etcd::Step::Revoke, etcd::Effect::Frees, etcd::encode(order),
                               [has_begun = order.is_continued,
                                then = std::move(go_on)](Answered<etcd::Stepped> step) mutable {
@@ -49,9 +50,9 @@ void revoke_all_keys(Call& call, const etcd::LeaseOrder& order) {
 }
 
 // As in etcd, the user needs the right to write each key of the lease.
-void revoke_own_keys(Call& call, etcd::LeaseOrder order) {
+void revoke_own_keys(EtcdCall& call, etcd::LeaseOrder order) {
     order.wants_keys = true;
-    const auto revoke = [order](Call& same, const etcd::Stepped& stepped) {
+    const auto revoke = [order](EtcdCall& same, const etcd::Stepped& stepped) {
         const auto lease = etcd::decode<etcd::LeaseTimeToLiveResponse>(stepped.message, SIZE_MAX);
         if (!lease) return same.fail({Code::Internal, lease.error().context});
         for (const Bytes& key : lease->keys) {
@@ -67,7 +68,7 @@ void revoke_own_keys(Call& call, etcd::LeaseOrder order) {
 
 }  // namespace
 
-void serve_grant(Call& call, const Bytes& bytes) {
+void serve_grant(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::LeaseGrantRequest>(call, bytes);
     if (!request) return;
     if (!may_hold_leases(call.user())) return call.fail(call.denial({}));
@@ -76,7 +77,7 @@ void serve_grant(Call& call, const Bytes& bytes) {
     pass_on(call, etcd::Step::Grant, etcd::Effect::Grows, etcd::encode(order));
 }
 
-void serve_revoke(Call& call, const Bytes& bytes) {
+void serve_revoke(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::LeaseName>(call, bytes);
     if (!request) return;
     if (!may_hold_leases(call.user())) return call.fail(call.denial({}));
@@ -84,7 +85,7 @@ void serve_revoke(Call& call, const Bytes& bytes) {
     order.is_only_own ? revoke_own_keys(call, order) : revoke_all_keys(call, order);
 }
 
-void serve_keep_alive(Call& call, const Bytes& bytes) {
+void serve_keep_alive(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::LeaseName>(call, bytes);
     if (!request) return;
     if (!may_hold_leases(call.user())) return call.fail(call.denial({}));
@@ -93,18 +94,19 @@ void serve_keep_alive(Call& call, const Bytes& bytes) {
     // The timer does not know the user of its lease.
     call.parts().backend.step(
         etcd::Step::LeaseInfo, etcd::Effect::Reads, etcd::encode(order),
-        call.then<etcd::Stepped>([id = order.id](Call& same, const auto&) { renew(same, id); }));
+        call.then<etcd::Stepped>(
+            [id = order.id](EtcdCall& same, const auto&) { renew(same, id); }));
 }
 
-void serve_time_to_live(Call& call, const Bytes& bytes) {
+void serve_time_to_live(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::LeaseTimeToLiveRequest>(call, bytes);
     if (!request) return;
     etcd::LeaseOrder order = order_of(call, request->id, etcd::Use::Read);
     order.wants_keys = request->keys;
     order.is_only_own &= request->keys;
     ask_timer(call, kv::LeaseStep::Look, order.id,
-              [order](Call& same, std::optional<int64_t> left_ms) {
-                  const auto answer = [left_ms](Call& still, const etcd::Stepped& stepped) {
+              [order](EtcdCall& same, std::optional<int64_t> left_ms) {
+                  const auto answer = [left_ms](EtcdCall& still, const etcd::Stepped& stepped) {
                       auto response =
                           etcd::decode<etcd::LeaseTimeToLiveResponse>(stepped.message, SIZE_MAX);
                       if (!response) return still.fail({Code::Internal, response.error().context});
@@ -116,7 +118,7 @@ void serve_time_to_live(Call& call, const Bytes& bytes) {
               });
 }
 
-void serve_leases(Call& call, const Bytes&) {
+void serve_leases(EtcdCall& call, const Bytes&) {
     pass_on(call, etcd::Step::Leases, etcd::Effect::Reads,
             etcd::encode(order_of(call, 0, etcd::Use::Read)));
 }

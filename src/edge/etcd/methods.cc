@@ -12,7 +12,7 @@ namespace {
 
 template <etcd::Message Request, etcd::Message Response>
 constexpr Method row(std::string_view name, std::string_view route,
-                     void (*run)(Call&, const Bytes&), size_t at_once = 0) {
+                     void (*run)(EtcdCall&, const Bytes&), size_t at_once = 0) {
     return {name,
             route,
             run,
@@ -33,7 +33,7 @@ constexpr Method open_to_all(Method method) {
     return method;
 }
 
-constexpr Method page(std::string_view path, void (*run)(Call&, const Bytes&)) {
+constexpr Method page(std::string_view path, void (*run)(EtcdCall&, const Bytes&)) {
     return open_to_all(row<etcd::Empty, etcd::Empty>("", path, run));
 }
 
@@ -42,7 +42,7 @@ constexpr Method with_one_request(Method method) {
     return method;
 }
 
-void serve_reflection(Call& call, const Bytes& bytes);
+void serve_reflection(EtcdCall& call, const Bytes& bytes);
 
 constexpr Method reflection(std::string_view name) {
     Method method = row<etcd::Empty, etcd::Empty>(name, "", serve_reflection, 1);
@@ -108,7 +108,7 @@ constexpr Method kMethods[] = {
 };
 // clang-format on
 
-void serve_reflection(Call& call, const Bytes& bytes) {
+void serve_reflection(EtcdCall& call, const Bytes& bytes) {
     std::vector<etcd::Signature> signatures;
     for (const Method& method : kMethods)
         if (method.request && !method.name.empty()) signatures.push_back(method.signature());

@@ -8,12 +8,12 @@
 
 namespace asterias::edge_etcd {
 
-class Call;
+class EtcdCall;
 
 struct Method {
     std::string_view name;   // the path of gRPC, or empty for a page
     std::string_view route;  // as JSON, behind /v3/; or the path of a page; or empty
-    void (*run)(Call& call, const Bytes& request);
+    void (*run)(EtcdCall& call, const Bytes& request);
     Result<Bytes> (*request_from_json)(const Bytes& text);
     Result<std::string> (*response_to_json)(const Bytes& message);
     bool needs_login = true;

@@ -23,7 +23,7 @@ struct Metrics {
     Gauge &connections, &watches;
 };
 
-struct Parts {
+struct EtcdParts {
     edge::Gateway& gateway;
     const Options options;
     Metrics metrics;

@@ -52,7 +52,7 @@ void WatchStream::take(const etcd::WatchRequest& request) {
     const auto with_revision = [this](auto action) {
         call_.parts().backend.step(
             etcd::Step::Revision, etcd::Effect::Reads, {},
-            call_.then<etcd::Stepped>([action](Call& call, const etcd::Stepped& stepped) {
+            call_.then<etcd::Stepped>([action](EtcdCall& call, const etcd::Stepped& stepped) {
                 action(stepped.revision);
                 call.done();
             }));

@@ -12,7 +12,7 @@ size_t bytes_of(const etcd::Event& event);
 
 class WatchStream final : public Watcher {
 public:
-    explicit WatchStream(Call& call) : call_(call), all_(call.parts().watches) {}
+    explicit WatchStream(EtcdCall& call) : call_(call), all_(call.parts().watches) {}
     WatchStream(const WatchStream&) = delete;
     ~WatchStream() override;
 
@@ -57,7 +57,7 @@ private:
     void erase(Watch& watch);
     void send(int64_t revision, const etcd::WatchResponse& response);
 
-    Call& call_;
+    EtcdCall& call_;
     Watches& all_;
     std::map<int64_t, Watch> watches_;
     std::map<int64_t, LongRevision> long_;  // by the IDs of their watches

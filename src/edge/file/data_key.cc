@@ -25,7 +25,7 @@ std::unexpected<file::Failure> key_refusal(file::Refusal why, const std::string&
     return std::unexpected(file::Failure{why, file::failure_of(why).text + detail});
 }
 
-file::Outcome<file::Envelope> envelope_in(const file::Header& header) {
+file::FileOutcome<file::Envelope> envelope_in(const file::Header& header) {
     auto envelope = members::decode<file::Envelope>(Bytes::copy(header.value));
     if (!envelope) return key_refusal(file::Refusal::Damaged);
     if (envelope->format == file::kEnvelopeFormat) return std::move(*envelope);
@@ -51,8 +51,9 @@ std::string layout_of(const std::vector<file::Extent>& extents) {
 }
 
 // Returns the key that has wrapped the data key of this envelope.
-file::Outcome<std::string> outer_key(const port::FileCipher* cipher, const file::Envelope& envelope,
-                                     std::string_view customer_key) {
+file::FileOutcome<std::string> outer_key(const port::FileCipher* cipher,
+                                         const file::Envelope& envelope,
+                                         std::string_view customer_key) {
     using enum file::Refusal;
     const std::string& id = envelope.master_key_id;
     if (id.empty() && (customer_key.empty() || !cipher)) return key_refusal(NeedsCustomerKey);
@@ -78,7 +79,7 @@ Encryption::Kind encryption_of(const std::vector<file::Header>& headers) {
                                                        : Encryption::Kind::Master;
 }
 
-file::Outcome<DataKey> DataKey::make(const Files& files, const Encryption& encryption) {
+file::FileOutcome<DataKey> DataKey::make(const Files& files, const Encryption& encryption) {
     DataKey made;
     if (encryption.kind == Encryption::Kind::None) return made;
     if (!files.is_upgraded()) return key_refusal(file::Refusal::NotFinalized);
@@ -89,8 +90,8 @@ file::Outcome<DataKey> DataKey::make(const Files& files, const Encryption& encry
     return made;
 }
 
-file::Outcome<DataKey> DataKey::unwrap(const Files& files, const Headers& headers,
-                                       std::string_view customer_key) {
+file::FileOutcome<DataKey> DataKey::unwrap(const Files& files, const Headers& headers,
+                                           std::string_view customer_key) {
     using enum file::Refusal;
     DataKey found;
     const file::Header* header = file::envelope_header(headers);
@@ -113,7 +114,7 @@ Encryption::Kind DataKey::kind() const {
 }
 
 // Each wrapping uses its own derived key, so the number of objects under one key is unlimited.
-file::Outcome<file::Nothing> DataKey::wrap(const Encryption& encryption) {
+file::FileOutcome<file::Nothing> DataKey::wrap(const Encryption& encryption) {
     port::MasterKey outer{.secret = encryption.customer_key};
     if (encryption.kind == Encryption::Kind::Master) {
         const port::MasterKeys keys = cipher_->master_keys();
@@ -130,7 +131,7 @@ file::Outcome<file::Nothing> DataKey::wrap(const Encryption& encryption) {
     return file::Nothing();
 }
 
-file::Outcome<file::Nothing> DataKey::rewrap(const Encryption& encryption, Headers& headers) {
+file::FileOutcome<file::Nothing> DataKey::rewrap(const Encryption& encryption, Headers& headers) {
     CHECK(encryption.kind == kind(), "a copy to another kind of encryption gets a new key");
     if (!cipher_) return file::Nothing();
     TRY(wrap(encryption));
@@ -160,8 +161,8 @@ void DataKey::seal(file::Commit& call) const {
     put_envelope(call.headers, envelope);
 }
 
-file::Outcome<file::Nothing> DataKey::seal(const Files& files, const file::Parts& stored,
-                                           file::CompleteMultipart& call) {
+file::FileOutcome<file::Nothing> DataKey::seal(const Files& files, const file::PartListing& stored,
+                                               file::CompleteMultipart& call) {
     const file::Header* header = file::envelope_header(stored.upload.headers);
     if (!header) return file::Nothing();
     file::Envelope envelope = TRY(envelope_in(*header));
@@ -184,7 +185,7 @@ file::Outcome<file::Nothing> DataKey::seal(const Files& files, const file::Parts
     return file::Nothing();
 }
 
-file::Outcome<Bytes> DataKey::unseal(const file::Manifest& manifest) const {
+file::FileOutcome<Bytes> DataKey::unseal(const file::Manifest& manifest) const {
     if (!cipher_) return manifest.content;
     BytesBuilder plain;
     const std::string_view box =
@@ -236,7 +237,8 @@ std::string DataKey::reveal(std::string_view concealed) const {
 Pending<DataKey> default_key(Files& files, const std::string& bucket) {
     return Pending<DataKey>([&files, bucket](Pending<DataKey>::Done done) {
         files.current_settings(bucket).then(
-            [&files, then = std::move(done)](const file::Outcome<BucketSettings>& found) mutable {
+            [&files,
+             then = std::move(done)](const file::FileOutcome<BucketSettings>& found) mutable {
                 if (!found) return then(std::unexpected(found.error()));
                 if (found->is_missing) return then(key_refusal(file::Refusal::NoBucket));
                 then(DataKey::make(files, default_encryption(*found)));

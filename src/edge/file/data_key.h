@@ -32,26 +32,27 @@ public:
 
     DataKey() = default;
     // Draws the key of a new object or upload. Refusals: NoMasterKey, NotFinalized.
-    static file::Outcome<DataKey> make(const Files& files, const Encryption& encryption);
+    static file::FileOutcome<DataKey> make(const Files& files, const Encryption& encryption);
     // Returns the key of a stored object or upload. Refusals: UnknownMasterKey, NeedsCustomerKey,
     // WrongCustomerKey, NeedlessCustomerKey, Damaged.
-    static file::Outcome<DataKey> unwrap(const Files& files, const Headers& headers,
-                                         std::string_view customer_key = {});
+    static file::FileOutcome<DataKey> unwrap(const Files& files, const Headers& headers,
+                                             std::string_view customer_key = {});
 
     Encryption::Kind kind() const;
     explicit operator bool() const { return cipher_ != nullptr; }
 
     // Wraps the key anew, for a copy that shares the chunks of its source, and puts the envelope
     // into the copy's headers. Requires: encryption.kind == kind(). Refusals: NoMasterKey.
-    file::Outcome<file::Nothing> rewrap(const Encryption& encryption, Headers& headers);
+    file::FileOutcome<file::Nothing> rewrap(const Encryption& encryption, Headers& headers);
     // These three add the envelope to a call. A Commit must have its content and extent.
     void seal(file::BeginMultipart& call) const;
     void seal(file::Commit& call) const;
     // `stored` lists all parts. No key of a client is needed. Refusals: BadPart, and of unwrap().
-    static file::Outcome<file::Nothing> seal(const Files& files, const file::Parts& stored,
-                                             file::CompleteMultipart& call);
+    static file::FileOutcome<file::Nothing> seal(const Files& files,
+                                                 const file::PartListing& stored,
+                                                 file::CompleteMultipart& call);
     // Verifies the order and sizes of the extents, and returns the plain inline content.
-    file::Outcome<Bytes> unseal(const file::Manifest& manifest) const;
+    file::FileOutcome<Bytes> unseal(const file::Manifest& manifest) const;
 
     // The place of a byte of the plain text.
     struct Position {
@@ -71,7 +72,7 @@ public:
     std::string reveal(std::string_view concealed) const;
 
 private:
-    file::Outcome<file::Nothing> wrap(const Encryption& encryption);
+    file::FileOutcome<file::Nothing> wrap(const Encryption& encryption);
     std::string key_for(std::string_view purpose) const { return cipher_->derive(key_, purpose); }
 
     const port::FileCipher* cipher_ = nullptr;

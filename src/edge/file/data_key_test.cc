@@ -48,7 +48,7 @@ struct EncryptedFiles : FileStreams {
         ended(upload.finish(file::CommitPart{path, id, {number}})).value();
     }
     file::CompleteMultipart completion_of(uint64_t id) {
-        const file::Parts stored = groups.ask(file::ListParts{path, id}).value();
+        const file::PartListing stored = groups.ask(file::ListParts{path, id}).value();
         file::CompleteMultipart call{path, id};
         for (const file::Part& part : stored.parts)
             call.parts.push_back({part.number});
@@ -61,7 +61,7 @@ struct EncryptedFiles : FileStreams {
             store_part(id, std::exchange(number, number + 2), part);
         groups.ask(completion_of(id)).value();
     }
-    file::Outcome<std::string> read(const file::Object& stored, Download::Range range = {}) {
+    file::FileOutcome<std::string> read(const file::Object& stored, Download::Range range = {}) {
         Download download(*files, stored, range, encryption.customer_key);
         std::string all;
         while (download.left() > 0)
@@ -80,12 +80,12 @@ struct EncryptedFiles : FileStreams {
     }
     // Returns the content of a chunk of the first blob of the object.
     std::string chunk_at(uint64_t index) {
-        const chunk::Place place{object().manifest.extents[0].blob, index};
+        const chunk::ChunkAddress place{object().manifest.extents[0].blob, index};
         return chunk::unseal(place, groups.run(chunk::get(place)).text).value().str();
     }
     // Replaces the first chunk in replies, and gives it a valid checksum.
     void forge_first_chunk(const std::string& content) {
-        const chunk::Place place{object().manifest.extents[0].blob};
+        const chunk::ChunkAddress place{object().manifest.extents[0].blob};
         groups.spoil = [place, content](const kv::Command& command, kv::Reply& reply) {
             if (!kv::is_chunks(command.facet) || command.values != chunk::get(place).values) return;
             BytesBuilder forged;

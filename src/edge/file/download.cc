@@ -26,12 +26,12 @@ public:
 private:
     // The part of one chunk that lies in the requested range.
     struct Piece {
-        chunk::Place place;
+        chunk::ChunkAddress place;
         size_t chunk_bytes = 0, offset = 0, bytes = 0;
-        std::optional<file::Outcome<Bytes>> content{};
+        std::optional<file::FileOutcome<Bytes>> content{};
     };
 
-    file::Outcome<Bytes> open(const file::Object& object, std::string_view customer_key);
+    file::FileOutcome<Bytes> open(const file::Object& object, std::string_view customer_key);
     void ask_ahead();
     ByteRange stored_range(const Piece& piece) const;
     std::optional<Bytes> content_in(const kv::Reply& reply, const Piece& piece) const;
@@ -66,7 +66,7 @@ Download::Stream::Stream(Files& files, const file::Object& object, Range range,
     offset_ = std::min(range.offset, object.entry.bytes);
     left_ = std::min(range.bytes, object.entry.bytes - offset_);
     if (left_ == 0) return;
-    file::Outcome<Bytes> content = open(object, customer_key);
+    file::FileOutcome<Bytes> content = open(object, customer_key);
     if (content && !extents_.empty()) {
         unasked_ = left_;
         renewal_.start(kGraceRenewal, [this] { renew(); });
@@ -78,8 +78,8 @@ Download::Stream::Stream(Files& files, const file::Object& object, Range range,
 }
 
 // Checks the manifest, finds the object's key, and returns the inline content.
-file::Outcome<Bytes> Download::Stream::open(const file::Object& object,
-                                            std::string_view customer_key) {
+file::FileOutcome<Bytes> Download::Stream::open(const file::Object& object,
+                                                std::string_view customer_key) {
     uint64_t stored = file::inline_bytes(object.manifest.headers, object.manifest.content);
     for (const file::Extent& extent : extents_)
         stored += extent.bytes;
@@ -165,7 +165,7 @@ void Download::Stream::on_chunk(uint64_t number, const kv::Reply& reply) {
 // A failed piece stays in front, so later reads fail too. The callback may destroy this object.
 void Download::Stream::deliver() {
     if (!done_ || (left_ > 0 && !pieces_.front().content)) return;
-    file::Outcome<Bytes> outcome = left_ == 0 ? Bytes() : *pieces_.front().content;
+    file::FileOutcome<Bytes> outcome = left_ == 0 ? Bytes() : *pieces_.front().content;
     if (outcome && left_ > 0) {
         pieces_.pop_front();
         --files_.held_chunks;

@@ -103,7 +103,7 @@ kv::Reply totals_reply(const file::Surveyed& surveyed) {
         .take();
 }
 
-kv::Reply parts_reply(const file::Parts& found) {
+kv::Reply parts_reply(const file::PartListing& found) {
     std::vector<api::PartRow> rows;
     rows.reserve(found.parts.size());
     for (const file::Part& part : found.parts)
@@ -171,7 +171,7 @@ private:
     void begin_upload();
     void put_part();
     void complete();
-    void complete_with(const file::Parts& stored);
+    void complete_with(const file::PartListing& stored);
     void open(const file::Object& object);
     void read_on();
     void describe();
@@ -426,7 +426,7 @@ void FileSteps::begin_upload() {
 
 void FileSteps::put_part() {
     const file::ListParts question{.path = request_.path, .id = request_.upload, .count = 0};
-    files_.ask(question).then(then([this](const file::Parts& found) {
+    files_.ask(question).then(then([this](const file::PartListing& found) {
         auto key = DataKey::unwrap(files_, found.upload.headers);
         if (!key) return on_failure(key.error());
         write_value(std::move(*key), [this] {
@@ -441,14 +441,15 @@ void FileSteps::put_part() {
 // An upload that has ended has no parts to seal. The store then decides whether this is a retry.
 void FileSteps::complete() {
     files_.ask(file::ListParts{request_.path, request_.upload, 0, file::kPartsMax})
-        .then([next = then([this](const file::Parts& stored) { complete_with(stored); })](
-                  file::Outcome<file::Parts> found) mutable {
-            if (!found && found.error().why == file::Refusal::NoMultipart) found = file::Parts();
+        .then([next = then([this](const file::PartListing& stored) { complete_with(stored); })](
+                  file::FileOutcome<file::PartListing> found) mutable {
+            if (!found && found.error().why == file::Refusal::NoMultipart)
+                found = file::PartListing();
             next(std::move(found));
         });
 }
 
-void FileSteps::complete_with(const file::Parts& stored) {
+void FileSteps::complete_with(const file::PartListing& stored) {
     file::CompleteMultipart call{.path = request_.path,
                                  .id = request_.upload,
                                  .etag = request_.etag,

@@ -84,7 +84,7 @@ bool Files::is_upgraded() const {
     return !gateway_.about.feed || gateway_.about.feed->layout().level() >= kv::Level::Packs;
 }
 
-file::Outcome<void> Files::admit_growth(const User& user) {
+file::FileOutcome<void> Files::admit_growth(const User& user) {
     if (gateway_.self.admits_growth(user)) return {};
     return std::unexpected(file::Failure{file::Refusal::Full, std::string(rights::kOverQuota)});
 }
@@ -111,7 +111,8 @@ Pending<BucketSettings> Files::current_settings(const std::string& bucket) {
 
 void Files::read_settings(const std::string& bucket, Pending<BucketSettings>::Done done) {
     ask(file::ReadSettings{bucket})
-        .then([this, bucket, then = std::move(done)](file::Outcome<file::Settings> stored) mutable {
+        .then([this, bucket,
+               then = std::move(done)](file::FileOutcome<file::Settings> stored) mutable {
             if (!stored) return then(std::unexpected(std::move(stored.error())));
             BucketSettings fresh(std::move(*stored));
             settings.remember(bucket, fresh);

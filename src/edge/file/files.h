@@ -2,7 +2,7 @@
 // download.h move the bytes.
 //
 //     const file::Listing page = CO_TRY(co_await files.ask(file::List{.bucket = "logs"}));
-//     files.ask(file::Stat{path}).then([](file::Outcome<file::Object> found) { ... });
+//     files.ask(file::Stat{path}).then([](file::FileOutcome<file::Object> found) { ... });
 //
 // 1. A call is sent again after a change of leader, unless it might then take effect twice.
 // 2. Nothing here checks rights. `bucket/key` has the rights of the key of that name.
@@ -52,7 +52,7 @@ public:
     using TopicPtr = std::shared_ptr<const topic::Topic>;
     Pending<TopicPtr> reach(const file::EventTarget& target);
     // Call this before a request that stores bytes. Refused with Full by the quota of the user.
-    file::Outcome<void> admit_growth(const User& user);
+    file::FileOutcome<void> admit_growth(const User& user);
     // Returns false until `asterias upgrade finalize` has raised the cluster to kv::Level::Packs.
     bool is_upgraded() const;
     const port::FileCipher* cipher() const { return gateway_.options.cipher; }  // may be null

@@ -18,7 +18,7 @@ namespace asterias::edge {
 template <typename T>
 class [[nodiscard]] Pending {
 public:
-    using Done = std::move_only_function<void(file::Outcome<T>)>;
+    using Done = std::move_only_function<void(file::FileOutcome<T>)>;
     using Start = std::move_only_function<void(Done)>;
 
     explicit Pending(Start start) : start_(std::move(start)) {}
@@ -32,17 +32,17 @@ private:
         explicit Awaiter(Start start) : start_(std::move(start)) {}
         bool await_ready() const { return false; }
         void await_suspend(std::coroutine_handle<> waiter) {
-            start_([self = anchor_.weak(), waiter](file::Outcome<T> outcome) {
+            start_([self = anchor_.weak(), waiter](file::FileOutcome<T> outcome) {
                 if (!self.get()) return;
                 self.get()->outcome_ = std::move(outcome);
                 waiter.resume();
             });
         }
-        file::Outcome<T> await_resume() { return std::move(outcome_); }
+        file::FileOutcome<T> await_resume() { return std::move(outcome_); }
 
     private:
         Start start_;
-        file::Outcome<T> outcome_;
+        file::FileOutcome<T> outcome_;
         Anchor<Awaiter> anchor_{*this};
     };
 

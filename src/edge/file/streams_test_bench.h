@@ -42,8 +42,8 @@ struct FileStreams : testing::Test {
 
     // Runs the operation and returns its outcome, or nothing if it does not end within `time`.
     template <typename T>
-    std::optional<file::Outcome<T>> wait(Pending<T> pending, Duration time = seconds(40)) {
-        const auto outcome = std::make_shared<std::optional<file::Outcome<T>>>();
+    std::optional<file::FileOutcome<T>> wait(Pending<T> pending, Duration time = seconds(40)) {
+        const auto outcome = std::make_shared<std::optional<file::FileOutcome<T>>>();
         host->shard().post(
             [&] { std::move(pending).then([outcome](auto got) { *outcome = std::move(got); }); });
         for (const Instant end = world.now() + time; !*outcome && world.now() < end;)
@@ -51,7 +51,7 @@ struct FileStreams : testing::Test {
         return *outcome;
     }
     template <typename T>
-    file::Outcome<T> ended(Pending<T> pending) {
+    file::FileOutcome<T> ended(Pending<T> pending) {
         return wait(std::move(pending)).value();
     }
     static std::string pattern(size_t bytes) {
@@ -60,14 +60,14 @@ struct FileStreams : testing::Test {
             text[at] = static_cast<char>(at % 251);
         return text;
     }
-    file::Outcome<file::Entry> put(const std::string& content, size_t piece = 300'000) {
+    file::FileOutcome<file::Entry> put(const std::string& content, size_t piece = 300'000) {
         Upload upload(*files, DataKey());
         for (size_t at = 0; at < content.size(); at += piece)
             TRY(ended(upload.write(Bytes::copy(content.substr(at, piece)))));
         return wait(upload.finish(file::Commit{path})).value();
     }
     file::Object object() { return groups.ask(file::Stat{path}).value(); }
-    file::Outcome<std::string> get(Download::Range range = {}) {
+    file::FileOutcome<std::string> get(Download::Range range = {}) {
         Download download(*files, object(), range);
         std::string all;
         while (download.left() > 0)

@@ -168,7 +168,7 @@ void Upload::Stream::renew() {
 }
 
 void Upload::Stream::send_chunk() {
-    const chunk::Place place{blob_, next_index_++, groups_};
+    const chunk::ChunkAddress place{blob_, next_index_++, groups_};
     BytesBuilder content = std::exchange(buffer_, BytesBuilder());
     if (key_) content = key_.encrypt({blob_, place.index * chunk::kChunkBytes}, content.view());
     ++under_way_;
@@ -221,7 +221,7 @@ Pending<file::Written> Upload::finish(file::Commit commit, file::Premise premise
     return Pending<file::Written>([this, question = std::move(commit)](auto done) mutable {
         stream_->take({}, Stream::Goal::Object,
                       [this, call = std::move(question),
-                       then = std::move(done)](file::Outcome<file::Nothing> stored) mutable {
+                       then = std::move(done)](file::FileOutcome<file::Nothing> stored) mutable {
                           if (!stored) return then(std::unexpected(std::move(stored.error())));
                           call.extent = stream_->extent();
                           call.content = stream_->take_content();
@@ -235,7 +235,7 @@ Pending<file::Part> Upload::finish(file::CommitPart commit) {
     return Pending<file::Part>([this, question = std::move(commit)](auto done) mutable {
         stream_->take({}, Stream::Goal::Part,
                       [this, call = std::move(question),
-                       then = std::move(done)](file::Outcome<file::Nothing> stored) mutable {
+                       then = std::move(done)](file::FileOutcome<file::Nothing> stored) mutable {
                           if (!stored) return then(std::unexpected(std::move(stored.error())));
                           call.part.extent = stream_->extent();
                           stream_->commit(call, std::move(then));

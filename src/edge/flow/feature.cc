@@ -27,10 +27,11 @@ class FlowFeature final : public Feature {
         Feature::start(client, spec, std::move(command), show);
     }
 
-    std::optional<Bell> bell_of(const kv::Command& command) const override {
+    std::optional<NotificationKey> notification_key_of(const kv::Command& command) const override {
         const flow::Request request = flow::request_in(command);
         if (!request.wait_ms) return std::nullopt;
-        return Bell{flow::bell_of(request.name, request.id), *request.wait_ms};
+        return NotificationKey{flow::notification_key_of(request.name, request.id),
+                               *request.wait_ms};
     }
 };
 

@@ -63,8 +63,8 @@ void Runner::run(const flow::Definition& definition, const flow::Task& task,
     if (job.span.is_recording()) describe_step(job.span, definition, task);
     auto commands = flow::commands_of(definition, task);
     if (!commands)
-        return end(job,
-                   flow::report_of(task.claim, flow::Outcome::Refused, commands.error().context));
+        return end(
+            job, flow::report_of(task.claim, flow::FlowOutcome::Refused, commands.error().context));
     const flow::Kind kind = flow::action_of(definition, task).kind;
     job.commands = std::move(*commands);
     // The headers of a queued call name the parent. Those of a definition are the user's choice.
@@ -97,7 +97,7 @@ std::optional<edge::Call> Runner::call_of(std::span<const Job> jobs) const {
 void Runner::end(const Job& job, flow::Report report, bool is_stored) {
     held_bytes_ -= job.bytes;
     const auto finish = [&report](const edge::Span& span) {
-        if (report.outcome != flow::Outcome::Done)
+        if (report.outcome != flow::FlowOutcome::Done)
             span.fail(flow::kOutcomeNames[std::to_underlying(report.outcome)]);
         span.end();
     };
@@ -108,7 +108,7 @@ void Runner::end(const Job& job, flow::Report report, bool is_stored) {
 
 void Runner::call_service(Job job, const flow::Task& task) {
     auto call = call_of({&job, 1});
-    if (!call) return end(job, flow::report_of(job.claim, flow::Outcome::Failed, kOwnerGone));
+    if (!call) return end(job, flow::report_of(job.claim, flow::FlowOutcome::Failed, kOwnerGone));
     job.commands.clear();
     const flow::Task brief{.claim = task.claim,
                            .is_queued_call = task.is_queued_call,
@@ -134,7 +134,7 @@ void Runner::commit(std::vector<Job> jobs, std::vector<Bytes> lines) {
     auto call = call_of(jobs);
     if (!call) {
         for (const Job& job : jobs)
-            end(job, flow::report_of(job.claim, flow::Outcome::Failed, kOwnerGone));
+            end(job, flow::report_of(job.claim, flow::FlowOutcome::Failed, kOwnerGone));
         return on_committed({}, lines, {});
     }
     std::vector<flow::Claim> claims;

@@ -21,14 +21,14 @@ size_t bytes_of(const flow::Report& report) {
     return report.result ? report.result->body.size() + 512 * report.result->headers.size() : 0;
 }
 
-class FlowWorker final : public edge::BellWorker {
+class FlowWorker final : public edge::NotifiedWorker {
 public:
     explicit FlowWorker(edge::Gateway& gateway);
 
     port::Task<> close() override;
 
 private:
-    void on_bell() override { want_tasks(); }
+    void on_notification() override { want_tasks(); }
     void on_open(KeyspaceId) override {
         is_first_ = true;
         want_tasks();
@@ -59,7 +59,7 @@ private:
 };
 
 FlowWorker::FlowWorker(edge::Gateway& gateway)
-    : BellWorker(gateway, kv::Facet::Flows, flow::kWorkBell),
+    : NotifiedWorker(gateway, kv::Facet::Flows, flow::kWorkNotification),
       runner_(gateway, std::bind_front(&FlowWorker::on_ended, this)),
       running_gauge_(gateway.registry.gauge("asterias_flow_running_steps",
                                             "Steps of flows that this node is running.")),
@@ -165,12 +165,13 @@ void FlowWorker::begin(const flow::Tasks& given, Instant claimed_at) {
         }
         running_[task.claim] = claimed_at;
         if (is_closing_)
-            on_ended(flow::report_of(task.claim, flow::Outcome::Busy, edge::kNotServing), false);
+            on_ended(flow::report_of(task.claim, flow::FlowOutcome::Busy, edge::kNotServing),
+                     false);
         else if (known->second)
             runner_.run(*known->second, task,
                         i < given.traces.size() ? trace::unpack(given.traces[i]) : std::nullopt);
         else  // the definition is unreadable here, but a newer node may be able to run it
-            on_ended(flow::report_of(task.claim, flow::Outcome::Busy,
+            on_ended(flow::report_of(task.claim, flow::FlowOutcome::Busy,
                                      flow::error_text(known->second.error())),
                      false);
     }

@@ -7,10 +7,10 @@ namespace asterias::edge {
 namespace {
 
 class JobFeature final : public Feature {
-    std::optional<Bell> bell_of(const kv::Command& command) const override {
+    std::optional<NotificationKey> notification_key_of(const kv::Command& command) const override {
         const auto request = job::request_in(command);
         if (!request.wait_ms) return std::nullopt;
-        return Bell{job::bell_of_program(request.name), *request.wait_ms};
+        return NotificationKey{job::notification_of_program(request.name), *request.wait_ms};
     }
 };
 

@@ -50,7 +50,7 @@ std::string instance_id(uint64_t copy, uint64_t ticket) {
 }  // namespace
 
 HeldCopy::HeldCopy(edge::Context& gateway, const Options& options, const job::Order& order,
-                   Instant deadline, std::function<void(News)> tell)
+                   Instant deadline, std::function<void(CopyEvent)> tell)
     : gateway_(gateway),
       options_(options),
       ticket_(order.ticket),
@@ -148,13 +148,13 @@ void HeldCopy::end_service() {
 void HeldCopy::on_started(std::vector<uint16_t> ports) {
     ports_.assign(ports.begin(), ports.end());
     phase_ = job::Phase::Running;
-    tell_(News::Phase);
+    tell_(CopyEvent::Phase);
 }
 
 void HeldCopy::on_listening() {
     phase_ = job::Phase::Listening;
     renew_service();
-    tell_(News::Phase);
+    tell_(CopyEvent::Phase);
 }
 
 void HeldCopy::on_output(bool is_error, const Bytes& bytes) {
@@ -165,7 +165,7 @@ void HeldCopy::on_output(bool is_error, const Bytes& bytes) {
     output_.back().bytes += bytes.view();
     written_ += bytes.size();
     child_->pause(written_ - taken_ >= kHeldBytesMost || output_.size() >= kHeldPiecesMost);
-    tell_(News::Output);
+    tell_(CopyEvent::Output);
 }
 
 // A program that its node has stopped may exit with 0, and yet has not done its work.
@@ -173,7 +173,7 @@ void HeldCopy::on_ended(port::Ending ending) {
     ending_ = stop_reason_.empty() ? std::move(ending) : port::Ending{.reason = stop_reason_};
     phase_ = job::Phase::Ended;
     end_service();
-    tell_(News::Phase);
+    tell_(CopyEvent::Phase);
 }
 
 }  // namespace asterias::edge_job

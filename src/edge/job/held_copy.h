@@ -16,10 +16,10 @@ namespace asterias::edge_job {
 // Its destruction kills the program.
 class HeldCopy final : private port::ChildHandler {
 public:
-    enum class News : uint8_t { Output, Phase };
+    enum class CopyEvent : uint8_t { Output, Phase };
     // The references outlive the copy. `tell` is never called inside a method of this class.
     HeldCopy(edge::Context& gateway, const Options& options, const job::Order& order,
-             Instant deadline, std::function<void(News)> tell);
+             Instant deadline, std::function<void(CopyEvent)> tell);
 
     // With at most `bytes` of output, but at least one piece.
     job::Report report(size_t bytes);
@@ -51,7 +51,7 @@ private:
     const Options& options_;
     const uint64_t ticket_, number_;
     const std::string name_;
-    const std::function<void(News)> tell_;
+    const std::function<void(CopyEvent)> tell_;
     Duration grace_{};
     job::Phase phase_ = job::Phase::Claimed;
     job::Stop stop_ = job::Stop::No;

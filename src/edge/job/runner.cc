@@ -25,23 +25,23 @@ constexpr Duration kRunnerCloseLook = milliseconds(10);
 constexpr const char* kLostContact = "its node has lost contact with the cluster (jobs-lease)";
 const execute::StreamId kRunnerStream(UINT64_MAX - 800);  // clients' stream IDs start at 1
 
-class Runner final : public edge::BellWorker {
+class Runner final : public edge::NotifiedWorker {
 public:
     Runner(edge::Gateway& gateway, Options options);
 
     void start() override {
-        if (options_.membership) BellWorker::start();
+        if (options_.membership) NotifiedWorker::start();
     }
     port::Task<> close() override;
 
 private:
-    void on_bell() override { exchange_in({}); }
+    void on_notification() override { exchange_in({}); }
 
     void exchange_in(Duration delay);
     void exchange();
     void add_reports(job::Exchange& exchange);
     void on_exchanged(Instant sent_at, const kv::Reply& reply);
-    void obey(const job::Orders& given, Instant deadline);
+    void obey(const job::JobAssignments& given, Instant deadline);
     void end_copies_at(Instant deadline);
     void release_all_but(const std::set<uint64_t>& tickets);
 
@@ -61,7 +61,7 @@ private:
 };
 
 Runner::Runner(edge::Gateway& gateway, Options options)
-    : BellWorker(gateway, kv::Facet::Jobs, job::bell_of_node(gateway.about.node)),
+    : NotifiedWorker(gateway, kv::Facet::Jobs, job::notification_of_node(gateway.about.node)),
       options_(std::move(options)),
       offer_{.runs_programs = options_.launcher != nullptr,
              .memory_bytes = options_.memory_bytes,
@@ -146,7 +146,7 @@ void Runner::exchange() {
 
 void Runner::on_exchanged(Instant sent_at, const kv::Reply& reply) {
     is_exchanging_ = false;
-    const auto given = kv::answer_in<job::Orders>(reply);
+    const auto given = kv::answer_in<job::JobAssignments>(reply);
     const Duration renewal = options_.lease / kRenewalsOfLease;
     const Instant deadline =
         sent_at + (MUTANT(job_copy_outlives_lease) ? 3 * options_.lease : options_.lease - renewal);
@@ -169,7 +169,7 @@ void Runner::on_exchanged(Instant sent_at, const kv::Reply& reply) {
 }
 
 // A closing node starts no copies. The store reassigns any copy that the node does not report.
-void Runner::obey(const job::Orders& given, Instant deadline) {
+void Runner::obey(const job::JobAssignments& given, Instant deadline) {
     std::set<uint64_t> tickets;
     for (const job::Order& order : given.orders)
         tickets.insert(order.ticket);
@@ -180,8 +180,8 @@ void Runner::obey(const job::Orders& given, Instant deadline) {
         } else if (!is_closing_ && !order.spec.empty()) {
             started_.add();
             copies_[order.ticket] = std::make_unique<HeldCopy>(
-                gateway_, options_, order, deadline, [this](HeldCopy::News news) {
-                    exchange_in(news == HeldCopy::News::Output ? kOutputPause : Duration());
+                gateway_, options_, order, deadline, [this](HeldCopy::CopyEvent news) {
+                    exchange_in(news == HeldCopy::CopyEvent::Output ? kOutputPause : Duration());
                 });
         }
     }

@@ -13,7 +13,7 @@ constexpr Duration kUnusedTime = seconds(10);
 
 }  // namespace
 
-class Bells::Keyspace final : private feed::Listener {
+class KafkaNotifications::Keyspace final : private feed::Listener {
 public:
     Keyspace(edge::Gateway& gateway, kv::Facet facet) : facet_(facet) {
         if (gateway.about.feed)
@@ -29,13 +29,13 @@ public:
             wait->ring(facet_);
     }
 
-    std::map<std::pair<Bytes, uint64_t>, Wait*> waits;  // by bell and number
+    std::map<std::pair<Bytes, uint64_t>, Wait*> waits;  // by key and number
     Instant used_at{};
 
 private:
     void on_event(KeyspaceId, const feed::Event& event) override {
         if (!event.names_key()) return ring_all();
-        if (event.database != kv::kBellDatabase) return;
+        if (event.database != kv::kNotificationDatabase) return;
         for (auto at = waits.lower_bound({event.key, 0});
              at != waits.end() && at->first.first == event.key; ++at)
             at->second->ring(facet_);
@@ -47,40 +47,41 @@ private:
     std::optional<feed::Subscription> subscription_;
 };
 
-Wait::Wait(Bells& bells, uint64_t owner, bool has_ended)
-    : bells_(bells),
+Wait::Wait(KafkaNotifications& kafka_notifications, uint64_t owner, bool has_ended)
+    : notifications_(kafka_notifications),
       owner_(owner),
-      number_(++bells.last_number_),
-      has_ended_(has_ended || bells.has_stopped_),
-      signal_(bells.gateway_.shard),
-      timer_(bells.gateway_.shard) {
-    bells_.waits_[{owner_, number_}] = this;
+      number_(++kafka_notifications.last_number_),
+      has_ended_(has_ended || kafka_notifications.has_stopped_),
+      signal_(kafka_notifications.gateway_.shard),
+      timer_(kafka_notifications.gateway_.shard) {
+    notifications_.waits_[{owner_, number_}] = this;
 }
 
 Wait::~Wait() {
-    bells_.waits_.erase({owner_, number_});
-    for (const auto& [facet, bell] : heard_) {
-        Bells::Keyspace& keyspace = *bells_.keyspaces_.at(facet);
-        keyspace.waits.erase({bell, number_});
-        keyspace.used_at = bells_.gateway_.now();
+    notifications_.waits_.erase({owner_, number_});
+    for (const auto& [facet, notification_key] : heard_) {
+        KafkaNotifications::Keyspace& keyspace = *notifications_.keyspaces_.at(facet);
+        keyspace.waits.erase({notification_key, number_});
+        keyspace.used_at = notifications_.gateway_.now();
     }
 }
 
-void Wait::listen(kv::Facet facet, Bytes bell) {
-    auto& keyspace = bells_.keyspaces_[facet];
-    if (!keyspace) keyspace = std::make_unique<Bells::Keyspace>(bells_.gateway_, facet);
-    if (keyspace->waits.try_emplace({bell, number_}, this).second)
-        heard_.emplace_back(facet, std::move(bell));
-    if (!bells_.timer_.running()) bells_.look_later();
+void Wait::listen(kv::Facet facet, Bytes notification_key) {
+    auto& keyspace = notifications_.keyspaces_[facet];
+    if (!keyspace)
+        keyspace = std::make_unique<KafkaNotifications::Keyspace>(notifications_.gateway_, facet);
+    if (keyspace->waits.try_emplace({notification_key, number_}, this).second)
+        heard_.emplace_back(facet, std::move(notification_key));
+    if (!notifications_.timer_.running()) notifications_.look_later();
 }
 
 port::Task<bool> Wait::until(Instant deadline) {
-    while (!has_ended_ && bells_.gateway_.now() < deadline) {
+    while (!has_ended_ && notifications_.gateway_.now() < deadline) {
         if (!rung_.empty()) {
             reported_ = std::exchange(rung_, {});
             co_return true;
         }
-        timer_.start(deadline - bells_.gateway_.now(), [this] { signal_.notify(); });
+        timer_.start(deadline - notifications_.gateway_.now(), [this] { signal_.notify(); });
         co_await signal_.wait();
         timer_.cancel();
     }
@@ -96,22 +97,23 @@ void Wait::end() {
     signal_.notify();
 }
 
-Bells::Bells(edge::Gateway& gateway) : gateway_(gateway), timer_(gateway.shard) {}
-Bells::~Bells() = default;
+KafkaNotifications::KafkaNotifications(edge::Gateway& gateway)
+    : gateway_(gateway), timer_(gateway.shard) {}
+KafkaNotifications::~KafkaNotifications() = default;
 
-void Bells::end_waits(uint64_t owner) {
+void KafkaNotifications::end_waits(uint64_t owner) {
     for (auto at = waits_.lower_bound({owner, 0}); at != waits_.end() && at->first.first == owner;
          ++at)
         at->second->end();
 }
 
-void Bells::stop() {
+void KafkaNotifications::stop() {
     has_stopped_ = true;
     for (const auto& [place, wait] : waits_)
         wait->end();
 }
 
-void Bells::look_later() {
+void KafkaNotifications::look_later() {
     timer_.start(kLookInterval, [this] {
         std::erase_if(keyspaces_, [this](const auto& entry) {
             return entry.second->waits.empty() &&

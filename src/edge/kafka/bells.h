@@ -1,8 +1,8 @@
-// edge/kafka/bells.h: how the coroutines of the door wait for a bell (kv::ring) or for a time. The
-// door subscribes once to each keyspace, however many wait.
+// edge/kafka/bells.h: how the coroutines of the door wait for a notification (kv::ring) or for a
+// time. The door subscribes once to each keyspace, however many wait.
 //
-//     Wait wait(parts.bells);
-//     wait.listen(facet, bell);
+//     Wait wait(parts.kafka_notifications);
+//     wait.listen(facet, notification_key);
 //     while (!co_await try_it() && co_await wait.until(deadline)) {}
 //
 // Threading: one shard.
@@ -17,21 +17,22 @@
 
 namespace asterias::edge_kafka {
 
-class Bells;
+class KafkaNotifications;
 
 class Wait {
 public:
     // `owner` is the connection, or 0 for a task of the door.
-    explicit Wait(Bells& bells, uint64_t owner = 0, bool has_ended = false);
+    explicit Wait(KafkaNotifications& kafka_notifications, uint64_t owner = 0,
+                  bool has_ended = false);
     Wait(const Wait&) = delete;
     ~Wait();
 
     // Before the first try.
-    void listen(kv::Facet facet, Bytes bell);
-    // Returns true if a bell may have rung since listen() or since the last call. Returns false at
-    // the deadline, and at once if the wait has been ended.
+    void listen(kv::Facet facet, Bytes notification_key);
+    // Returns true if a notification may have arrived since listen() or since the last call.
+    // Returns false at the deadline, and at once if the wait has been ended.
     port::Task<bool> until(Instant deadline);
-    // Whether a bell of this keyspace is why until() has returned true.
+    // Whether a notification of this keyspace is why until() has returned true.
     bool was_rung_in(kv::Facet facet) const { return reported_.contains(facet); }
     // Lets until() return true.
     void wake() { ring(kv::Facet::None); }
@@ -39,11 +40,11 @@ public:
     bool has_ended() const { return has_ended_; }
 
 private:
-    friend class Bells;
+    friend class KafkaNotifications;
     void ring(kv::Facet facet);
     void end();
 
-    Bells& bells_;
+    KafkaNotifications& notifications_;
     const uint64_t owner_, number_;
     std::vector<std::pair<kv::Facet, Bytes>> heard_;
     std::set<kv::Facet> rung_, reported_;
@@ -52,10 +53,10 @@ private:
     edge::Timer timer_;
 };
 
-class Bells {
+class KafkaNotifications {
 public:
-    explicit Bells(edge::Gateway& gateway);
-    ~Bells();
+    explicit KafkaNotifications(edge::Gateway& gateway);
+    ~KafkaNotifications();
 
     // Ends the present waits of a connection.
     void end_waits(uint64_t owner);

@@ -40,7 +40,7 @@ void write_bare_token(Chain& out, kafka::Writer& body) {
 
 }  // namespace
 
-Connection::Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
+Connection::Connection(KafkaParts& parts, std::unique_ptr<port::Connection> socket,
                        std::function<void()> destroy)
     : parts_(parts),
       socket_(std::move(socket)),
@@ -260,7 +260,7 @@ void Connection::review_user() {
 
 void Connection::on_end_of_stream() {
     line_->is_gone = true;
-    parts_.bells.end_waits(line_->id);
+    parts_.kafka_notifications.end_waits(line_->id);
     send_ready();
 }
 
@@ -277,7 +277,7 @@ void Connection::wind_up() {
 void Connection::end() {
     if (std::exchange(has_ended_, true)) return;
     is_winding_up_ = line_->is_gone = true;
-    parts_.bells.end_waits(line_->id);
+    parts_.kafka_notifications.end_waits(line_->id);
     if (line_->give_up_login) std::exchange(line_->give_up_login, nullptr)();
     socket_->close_after_flush();
     destroy_();

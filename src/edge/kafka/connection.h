@@ -16,7 +16,7 @@ namespace asterias::edge_kafka {
 class Connection final : private port::ConnectionHandler {
 public:
     // `destroy` takes effect after the present callback.
-    Connection(Parts& parts, std::unique_ptr<port::Connection> socket,
+    Connection(KafkaParts& parts, std::unique_ptr<port::Connection> socket,
                std::function<void()> destroy);
     ~Connection() override;
 
@@ -53,7 +53,7 @@ private:
     void set_paused(bool is_paused);
     void look_again(Duration delay);
 
-    Parts& parts_;
+    KafkaParts& parts_;
     const std::unique_ptr<port::Connection> socket_;
     const std::function<void()> destroy_;
     const std::shared_ptr<Line> line_;

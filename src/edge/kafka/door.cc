@@ -27,7 +27,7 @@ Metrics::Metrics(Registry& registry)
       connections(registry.gauge("asterias_kafka_connections", "Connections on the Kafka port.")),
       waiting(registry.gauge("asterias_kafka_waiting_fetches", "Fetches that wait for records.")) {}
 
-Parts::Parts(edge::Gateway& owner, Options settings, port::Scope& tasks)
+KafkaParts::KafkaParts(edge::Gateway& owner, Options settings, port::Scope& tasks)
     : gateway(owner),
       options(std::move(settings)),
       metrics(owner.registry),
@@ -36,7 +36,7 @@ Parts::Parts(edge::Gateway& owner, Options settings, port::Scope& tasks)
       scope(tasks) {}
 
 // Logs the reason for a disconnect, because the protocol cannot send it to the client.
-void Parts::report_closed(const port::PeerIdentity& peer, std::string_view why) {
+void KafkaParts::report_closed(const port::PeerIdentity& peer, std::string_view why) {
     metrics.errors.add();
     gateway.recorder.count_refusal(why);
     if (reported_at && gateway.now() - *reported_at < seconds(1)) return;
@@ -45,14 +45,14 @@ void Parts::report_closed(const port::PeerIdentity& peer, std::string_view why) 
                                     " is disconnected: " + std::string(why));
 }
 
-void Parts::report_refusal(const port::PeerIdentity& peer, std::string_view why) {
+void KafkaParts::report_refusal(const port::PeerIdentity& peer, std::string_view why) {
     if (refusal_reported_at && gateway.now() - *refusal_reported_at < seconds(1)) return;
     refusal_reported_at = gateway.now();
     gateway.log.named("kafka").warn("a request of the client at " + peer.address +
                                     " is refused: " + std::string(why));
 }
 
-void Parts::give_up_if_cut_off() {
+void KafkaParts::give_up_if_cut_off() {
     const Instant now = gateway.now(), long_ago = now - gateway.options.command_timeout;
     if (!store.waits_since(long_ago) || majority_seen_at == now) return;
     if (brokers.beyond_reach().empty())
@@ -97,7 +97,7 @@ public:
     port::Task<> close() override {
         listener_.reset();
         scope_.request_stop();
-        parts_.bells.stop();
+        parts_.kafka_notifications.stop();
         for (Connection& connection : connections_.all())
             connection.wind_up();
         co_await edge::drain_while(parts_.gateway, [this] { return scope_.active() > 0; });
@@ -112,7 +112,7 @@ private:
         connections_.add(parts_, std::move(socket));
     }
 
-    Parts parts_;
+    KafkaParts parts_;
     edge::Connections<Connection> connections_{
         parts_.gateway.shard, parts_.options, {kConnectionsMax}};
     std::unique_ptr<port::Listener> listener_;

@@ -5,7 +5,7 @@
 
 namespace asterias::edge_kafka {
 
-Exchange::Exchange(Parts& shared, std::shared_ptr<Line> connection, const Api& row,
+Exchange::Exchange(KafkaParts& shared, std::shared_ptr<Line> connection, const Api& row,
                    kafka::Header head, kafka::Reader request, size_t request_bytes)
     : parts(shared),
       line(std::move(connection)),
@@ -32,7 +32,7 @@ port::Task<std::vector<kv::Reply>> Exchange::run_all(std::vector<kv::Command> co
     return parts.store.run_all(std::move(commands), stream(), timeout);
 }
 
-Wait Exchange::new_wait() const { return Wait(parts.bells, line->id, line->is_gone); }
+Wait Exchange::new_wait() const { return Wait(parts.kafka_notifications, line->id, line->is_gone); }
 
 Instant Exchange::now() const { return parts.gateway.now(); }
 

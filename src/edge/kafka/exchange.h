@@ -47,8 +47,8 @@ struct Line {
 class Exchange {
 public:
     // `request` is at the body.
-    Exchange(Parts& shared, std::shared_ptr<Line> connection, const Api& row, kafka::Header head,
-             kafka::Reader request, size_t request_bytes);
+    Exchange(KafkaParts& shared, std::shared_ptr<Line> connection, const Api& row,
+             kafka::Header head, kafka::Reader request, size_t request_bytes);
     Exchange(const Exchange&) = delete;
     ~Exchange();
 
@@ -83,7 +83,7 @@ public:
     // Produce has sent its commands, so the next Produce may begin.
     void let_next_begin();
 
-    Parts& parts;
+    KafkaParts& parts;
     const std::shared_ptr<Line> line;
     const Api& api;
     const kafka::Header header;

@@ -17,6 +17,6 @@ port::Task<> serve(Exchange& exchange);
 
 // Admits a client that has not used SASL, as the user of its certificate or as `default`.
 // Returns why that is not possible, or nothing.
-std::optional<std::string> admit_without_password(Parts& parts, Line& line);
+std::optional<std::string> admit_without_password(KafkaParts& parts, Line& line);
 
 }  // namespace asterias::edge_kafka

@@ -25,8 +25,8 @@ struct Metrics {
     Duration uncounted_pause{};  // below a second, and not yet in throttled_seconds
 };
 
-struct Parts {
-    Parts(edge::Gateway& owner, Options settings, port::Scope& tasks);
+struct KafkaParts {
+    KafkaParts(edge::Gateway& owner, Options settings, port::Scope& tasks);
 
     // Logs why a connection is closed, at most once a second.
     void report_closed(const port::PeerIdentity& peer, std::string_view why);
@@ -43,8 +43,8 @@ struct Parts {
     edge::WrongPasswordLog wrong_passwords;
     Store store{gateway};
     std::map<kv::Facet, Intake> intakes;  // by group, so that a stalled group delays no other
-    Bells bells{gateway};
-    Brokers brokers{gateway, options, bells};
+    KafkaNotifications kafka_notifications{gateway};
+    Brokers brokers{gateway, options, kafka_notifications};
     // The bytes held by unanswered requests, and by responses that clients have not read.
     size_t request_bytes = 0, response_bytes = 0;
     size_t session_partitions = 0;  // in all fetch sessions

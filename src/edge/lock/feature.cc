@@ -100,10 +100,11 @@ void LockWait::begin_to_wait() {
     if (!gateway_.about.feed) return;
     gateway_.command_budget.charge(bytes_);
     gateway_.metrics.blocked.add(1);
-    subscription_.emplace(*gateway_.about.feed,
-                          feed::Selection{.filter = {feed::Filter::Kind::Key, waiting_.bell},
-                                          .facet = kv::Facet::Locks},
-                          static_cast<feed::Listener&>(*this));
+    subscription_.emplace(
+        *gateway_.about.feed,
+        feed::Selection{.filter = {feed::Filter::Kind::Key, waiting_.notification_key},
+                        .facet = kv::Facet::Locks},
+        static_cast<feed::Listener&>(*this));
     if (subscription_->is_open()) look();
 }
 

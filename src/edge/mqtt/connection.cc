@@ -43,7 +43,7 @@ bool may_have_session(const edge::User& user) {
 
 }  // namespace
 
-Connection::Connection(Parts& shared, std::unique_ptr<port::Connection> socket,
+Connection::Connection(MqttParts& shared, std::unique_ptr<port::Connection> socket,
                        std::function<void()> destroy)
     : parts(shared),
       socket_(std::make_unique<Transport>(shared, std::move(socket),

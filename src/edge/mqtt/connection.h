@@ -14,7 +14,7 @@ namespace asterias::edge_mqtt {
 class Connection final : private port::ConnectionHandler {
 public:
     // `destroy` takes effect after the present callback.
-    Connection(Parts& shared, std::unique_ptr<port::Connection> socket,
+    Connection(MqttParts& shared, std::unique_ptr<port::Connection> socket,
                std::function<void()> destroy);
     ~Connection() override;
 
@@ -47,7 +47,7 @@ public:
     // The session may be able to take packets again, or may have finished.
     void on_progress();
 
-    Parts& parts;
+    MqttParts& parts;
     mqtt::Terms terms;
     edge::User user;
 

@@ -19,7 +19,7 @@ Metrics::Metrics(Registry& registry)
                               "Connections that the MQTT port has closed or refused.")),
       connections(registry.gauge("asterias_mqtt_connections", "Connections on the MQTT port.")) {}
 
-Parts::Parts(edge::Gateway& owner)
+MqttParts::MqttParts(edge::Gateway& owner)
     : gateway(owner),
       metrics(owner.registry),
       logins(owner.shard, owner.options.guard, "mqtt"),
@@ -94,7 +94,7 @@ private:
     }
 
     const Options options_;
-    Parts parts_;
+    MqttParts parts_;
     edge::Connections<Connection> connections_{
         parts_.gateway.shard, options_, {kConnectionsMax, milliseconds(500)}};
     std::unique_ptr<port::Listener> listener_, second_listener_;

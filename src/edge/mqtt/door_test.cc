@@ -36,8 +36,8 @@ struct MqttDoorTest : edge::DoorBench {
         if (call == mqtt::Call::Fetch && !inbox.empty()) return next_page(command);
         if (call != mqtt::Call::Orders && call != mqtt::Call::FrugalOrders)
             return kv::Reply::bulk(members::encode(mqtt::Pages{{mqtt::Page()}}));
-        mqtt::Outcome outcome{.session = 1};
-        const auto orders = members::decode<mqtt::Orders>(command.values[0]);
+        mqtt::MqttOutcome outcome{.session = 1};
+        const auto orders = members::decode<mqtt::MqttRequestBatch>(command.values[0]);
         if (orders.value().steps[0].verb == Verb::Publish) {
             attempts.push_back(command.values[0].str());
             if (attempts.size() <= errors.size())
@@ -138,7 +138,7 @@ TEST_F(MqttDoorTest, AMessageWithoutTheRightDoesNotReachTheStore) {
 TEST_F(MqttDoorTest, ConnectionsAreClosedWhenTheLeaseCannotBeRenewed) {
     begin();
     is_cut_off = true;
-    world.run_for(mqtt::kHolderTime - seconds(1));
+    world.run_for(mqtt::kGatewayLeaseTime - seconds(1));
     EXPECT_FALSE(client->ended);
     world.run_for(seconds(1));
     EXPECT_EQ(verdict_in(client->received), std::pair(Type::Disconnect, Reason::Busy));

@@ -35,10 +35,10 @@ resp::Request request_for(const mqtt::Feed& feed, const mqtt::Message& message) 
     return request;
 }
 
-class Feeder final : public edge::BellWorker {
+class Feeder final : public edge::NotifiedWorker {
 public:
     explicit Feeder(edge::Gateway& gateway)
-        : BellWorker(gateway, bells_of(mqtt::kFeeder)), timer_(gateway.shard) {}
+        : NotifiedWorker(gateway, notification_keys_of(mqtt::kFeeder)), timer_(gateway.shard) {}
 
 private:
     struct Pump {
@@ -48,7 +48,7 @@ private:
         Instant rests_until{};
     };
 
-    void on_bell() override {
+    void on_notification() override {
         was_rung_ = true;
         for (auto& [session, pump] : pumps_)
             pump.has_more = true;
@@ -66,9 +66,9 @@ private:
                 fetch.wants.push_back({session, session, 0, pump.at_once});
         if (!std::exchange(was_rung_, false) && fetch.wants.empty()) return;
         is_reading_ = true;
-        if (!errands_) errands_.emplace(gateway_);
-        errands_->run(command_of(mqtt::Call::Fetch, fetch),
-                      std::bind_front(&Feeder::on_read, this, fetch.wants));
+        if (!command_stream_) command_stream_.emplace(gateway_);
+        command_stream_->run(command_of(mqtt::Call::Fetch, fetch),
+                             std::bind_front(&Feeder::on_read, this, fetch.wants));
     }
 
     void on_read(const std::vector<mqtt::Want>& wants, const kv::Reply& reply) {
@@ -107,7 +107,8 @@ private:
             if (delivery.state != mqtt::Delivery::State::Void)
                 call.commands.push_back(request_for(pump.feed, delivery.message));
         if (call.commands.empty())
-            return errands_->run(*call.rider, std::bind_front(&Feeder::on_fed, this, confirm));
+            return command_stream_->run(*call.rider,
+                                        std::bind_front(&Feeder::on_fed, this, confirm));
         gateway_.run(std::move(call), [self = anchor_.weak(), confirm](const edge::Answer& answer) {
             if (self.get()) self.get()->on_fed(confirm, answer.reply);
         });
@@ -128,10 +129,10 @@ private:
         if (pump.feed.trouble == reply.text.view()) return;
         change.kind = mqtt::Change::Kind::NoteTrouble;
         change.feed.trouble = pump.feed.trouble = reply.text.str();
-        errands_->run(command_of(mqtt::Call::Change, change), [](const kv::Reply&) {});
+        command_stream_->run(command_of(mqtt::Call::Change, change), [](const kv::Reply&) {});
     }
 
-    std::optional<Errands> errands_;
+    std::optional<CommandStream> command_stream_;
     uint64_t version_ = 0;
     std::map<uint64_t, Pump> pumps_;  // by session
     bool was_rung_ = false, is_reading_ = false;

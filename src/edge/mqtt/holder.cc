@@ -16,7 +16,7 @@ constexpr size_t kWantsOfFetch = 256;
 constexpr uint64_t kSettledMost = 128;  // the most messages that one step settles
 
 constexpr edge::HeldLease::Terms kLeaseTerms{
-    .time = mqtt::kHolderTime,
+    .time = mqtt::kGatewayLeaseTime,
     .if_ended = "the lease of this node has ended (mqtt-lease-timeout); connect again",
     .if_silent =
         "this node has not reached the leader of @mqtt for 6 s (mqtt-lease-timeout); use "
@@ -26,9 +26,10 @@ Bytes lease_id(uint64_t holder) { return Bytes::copy(lease_of(mqtt::Lease::Holde
 
 }  // namespace
 
-Errands::Errands(edge::Gateway& gateway) : gateway_(gateway), stream_(gateway.new_client_id()) {}
+CommandStream::CommandStream(edge::Gateway& gateway)
+    : gateway_(gateway), stream_(gateway.new_client_id()) {}
 
-void Errands::run(kv::Command command, std::move_only_function<void(const kv::Reply&)> done) {
+void CommandStream::run(kv::Command command, std::move_only_function<void(const kv::Reply&)> done) {
     const size_t bytes = execute::bytes_of(command);
     gateway_.command_budget.charge(bytes);
     gateway_.strategy.execute({std::move(command), {}, gateway_.options.command_timeout, stream_},
@@ -39,12 +40,12 @@ void Errands::run(kv::Command command, std::move_only_function<void(const kv::Re
                               });
 }
 
-feed::Selection bells_of(uint64_t holder) {
-    return {.filter = {feed::Filter::Kind::Prefix, Bytes::copy(mqtt::bell_of(holder))},
+feed::Selection notification_keys_of(uint64_t holder) {
+    return {.filter = {feed::Filter::Kind::Prefix, Bytes::copy(mqtt::notification_key_of(holder))},
             .facet = kv::Facet::Mqtt};
 }
 
-Holder::Lease::Lease(edge::Gateway& gateway, Owner& owner, uint64_t id)
+MqttGatewayLease::Lease::Lease(edge::Gateway& gateway, Owner& owner, uint64_t id)
     : orders{id},
       renewals(gateway),
       writes(gateway),
@@ -53,35 +54,36 @@ Holder::Lease::Lease(edge::Gateway& gateway, Owner& owner, uint64_t id)
       write_again(gateway.shard),
       read_again(gateway.shard) {}
 
-Holder::Holder(edge::Gateway& gateway) : gateway_(gateway) {}
+MqttGatewayLease::MqttGatewayLease(edge::Gateway& gateway) : gateway_(gateway) {}
 
-Link* Holder::find(uint64_t number) const {
+Link* MqttGatewayLease::find(uint64_t number) const {
     const auto found = links_.find(number);
     return found == links_.end() ? nullptr : found->second;
 }
 
-bool Holder::has_feed_for(std::string_view topic) const {
+bool MqttGatewayLease::has_feed_for(std::string_view topic) const {
     return std::ranges::any_of(
         feeds_.all, [topic](const mqtt::Feed& feed) { return mqtt::matches(feed.filter, topic); });
 }
 
-void Holder::join(Link& link) {
+void MqttGatewayLease::join(Link& link) {
     links_[link.number_ = ++last_link_] = &link;
     if (lease_) return;
     const uint64_t id = std::max(mqtt::kFeeder + 1, gateway_.shard.entropy().next());
     lease_.emplace(gateway_, static_cast<Owner&>(*this), id);
     if (feed::Channel* channel = gateway_.about.feed)
-        lease_->bells.emplace(*channel, bells_of(id), static_cast<feed::Listener&>(*this));
+        lease_->lease_notifications.emplace(*channel, notification_keys_of(id),
+                                            static_cast<feed::Listener&>(*this));
     lease_->held.begin();
 }
 
-void Holder::leave(Link& link) {
+void MqttGatewayLease::leave(Link& link) {
     links_.erase(link.number_);
     link.steps_.clear();
     queued_bytes_ -= std::exchange(link.queued_bytes_, 0);
 }
 
-void Holder::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
+void MqttGatewayLease::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
     const uint64_t id = lease_->orders.holder;
     lease_->renewals.run(
         is_held ? kv::lease_command(kv::Facet::Mqtt, kv::LeaseStep::Renew, lease_id(id))
@@ -90,8 +92,8 @@ void Holder::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
 }
 
 // Releases the lease, unless the keyspace was dropped: the command would create it again.
-void Holder::release() {
-    if (lease_ && lease_->bells && !lease_->bells->parts().empty())
+void MqttGatewayLease::release() {
+    if (lease_ && lease_->lease_notifications && !lease_->lease_notifications->parts().empty())
         lease_->renewals.run(kv::timer_command(kv::Facet::Mqtt, lease_id(lease_->orders.holder)),
                              [](const kv::Reply&) {});
     lease_.reset();
@@ -99,7 +101,7 @@ void Holder::release() {
         leave(*links_.begin()->second);
 }
 
-void Holder::lose(std::string why) {
+void MqttGatewayLease::lose(std::string why) {
     const auto lost = links_;
     if (!lost.empty()) gateway_.log.named("mqtt").warn("all connections are closed: " + why);
     release();
@@ -107,10 +109,10 @@ void Holder::lose(std::string why) {
         link->on_lost(why);
 }
 
-void Holder::flush_later() {
+void MqttGatewayLease::flush_later() {
     if (std::exchange(will_flush_, true)) return;
     gateway_.shard.post([weak = anchor_.weak()] {
-        Holder* self = weak.get();
+        MqttGatewayLease* self = weak.get();
         if (!self) return;
         self->will_flush_ = false;
         if (!self->lease_ || !self->lease_->held.is_held()) return;
@@ -119,7 +121,7 @@ void Holder::flush_later() {
     });
 }
 
-void Holder::add(Link& link, mqtt::Step step) {
+void MqttGatewayLease::add(Link& link, mqtt::Step step) {
     if (!find(link.number_)) return;
     if (step.verb == mqtt::Verb::Settle && link.steps_.size() > link.steps_sent_) {
         mqtt::Step& last = link.steps_.back();
@@ -136,7 +138,7 @@ void Holder::add(Link& link, mqtt::Step step) {
 }
 
 // Drops the unsent messages of an ended connection, but keeps its Disconnect step.
-void Holder::withdraw_messages(Link& link) {
+void MqttGatewayLease::withdraw_messages(Link& link) {
     link.steps_.remove_if([&](const mqtt::Step& step) {
         if (step.verb != mqtt::Verb::Publish) return false;
         link.queued_bytes_ -= step.bytes();
@@ -146,7 +148,7 @@ void Holder::withdraw_messages(Link& link) {
 }
 
 // Builds the next batch for the store. A connection stays in `writers` until its steps have run.
-void Holder::form_orders() {
+void MqttGatewayLease::form_orders() {
     std::deque<uint64_t>& writers = lease_->writers;
     std::vector<mqtt::Step>& steps = lease_->orders.steps;
     size_t bytes = 0;
@@ -172,7 +174,7 @@ void Holder::form_orders() {
 
 // Sends the batch. If the disk or quota is full, resends it as FrugalOrders, which still runs but
 // refuses new messages. If an earlier attempt did run, the store returns that attempt's result.
-void Holder::send_orders(mqtt::Call call) {
+void MqttGatewayLease::send_orders(mqtt::Call call) {
     lease_->writes.run(command_of(call, lease_->orders), [this, call](const kv::Reply& reply) {
         if (lease_->held.is_lost_by(reply)) return;
         switch (errors::classify(reply, {errors::DiskFull})) {
@@ -191,7 +193,7 @@ void Holder::send_orders(mqtt::Call call) {
     });
 }
 
-void Holder::on_report(const mqtt::Report& report) {
+void MqttGatewayLease::on_report(const mqtt::Report& report) {
     const std::vector<mqtt::Step> steps = std::exchange(lease_->orders.steps, {});
     std::deque<uint64_t>& writers = lease_->writers;
     const size_t run = report.outcomes.size();
@@ -211,29 +213,29 @@ void Holder::on_report(const mqtt::Report& report) {
     flush_later();
 }
 
-void Holder::on_event(KeyspaceId, const feed::Event& event) {
-    if (event.names_key() && event.database != kv::kBellDatabase) return;
-    const auto news = event.value.and_then(members::decode<mqtt::News>);
+void MqttGatewayLease::on_event(KeyspaceId, const feed::Event& event) {
+    if (event.names_key() && event.database != kv::kNotificationDatabase) return;
+    const auto news = event.value.and_then(members::decode<mqtt::LinkNotification>);
     if (!news || news->links.empty()) return fetch_all();
     for (const uint64_t number : news->links)
         if (Link* link = find(number)) fetch(*link);
 }
 
-void Holder::fetch_all() {
+void MqttGatewayLease::fetch_all() {
     lease_->wants_feeds = true;
     flush_later();
     for (const auto& [number, link] : links_)
         fetch(*link);
 }
 
-void Holder::fetch(Link& link) {
+void MqttGatewayLease::fetch(Link& link) {
     if (link.is_reader_ || !find(link.number_)) return;
     link.is_reader_ = true;
     lease_->readers.push_back(link.number_);
     flush_later();
 }
 
-void Holder::send_fetch() {
+void MqttGatewayLease::send_fetch() {
     mqtt::Fetch asked{lease_->orders.holder, feeds_.version};
     for (auto& readers = lease_->readers; !readers.empty() && asked.wants.size() < kWantsOfFetch;
          readers.pop_front()) {
@@ -245,10 +247,10 @@ void Holder::send_fetch() {
     if (!std::exchange(lease_->wants_feeds, false) && asked.wants.empty()) return;
     lease_->is_fetching = true;
     lease_->reads.run(command_of(mqtt::Call::Fetch, asked),
-                      std::bind_front(&Holder::on_pages, this, asked.wants));
+                      std::bind_front(&MqttGatewayLease::on_pages, this, asked.wants));
 }
 
-void Holder::on_pages(const std::vector<mqtt::Want>& wants, const kv::Reply& reply) {
+void MqttGatewayLease::on_pages(const std::vector<mqtt::Want>& wants, const kv::Reply& reply) {
     if (lease_->held.is_lost_by(reply)) return;
     lease_->is_fetching = false;
     auto read = kv::answer_in<mqtt::Pages>(reply);

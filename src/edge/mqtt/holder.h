@@ -23,24 +23,24 @@ class Gateway;
 namespace asterias::edge_mqtt {
 
 // Runs commands in order, and charges them to the budget of the gateway.
-class Errands {
+class CommandStream {
 public:
-    explicit Errands(edge::Gateway& gateway);
+    explicit CommandStream(edge::Gateway& gateway);
     // `done` is not called if this object is destroyed first.
     void run(kv::Command command, std::move_only_function<void(const kv::Reply&)> done);
 
 private:
     edge::Gateway& gateway_;
     const execute::StreamId stream_;
-    edge::Anchor<Errands> anchor_{*this};
+    edge::Anchor<CommandStream> anchor_{*this};
 };
 
-feed::Selection bells_of(uint64_t holder);
+feed::Selection notification_keys_of(uint64_t holder);
 
 // No link is destroyed inside one of these calls.
 class Link {
 public:
-    virtual void on_outcome(const mqtt::Step& step, const mqtt::Outcome& outcome) = 0;
+    virtual void on_outcome(const mqtt::Step& step, const mqtt::MqttOutcome& outcome) = 0;
     virtual std::optional<mqtt::Want> want() = 0;
     virtual void on_page(const mqtt::Page& page) = 0;
     // Its steps are dropped, and may have run.
@@ -56,16 +56,16 @@ protected:
     bool withdraws_messages = false;
 
 private:
-    friend class Holder;
+    friend class MqttGatewayLease;
     uint64_t number_ = 0;
     std::list<mqtt::Step> steps_;
     size_t queued_bytes_ = 0, steps_sent_ = 0;
     bool is_writer_ = false, is_reader_ = false;
 };
 
-class Holder final : private feed::Listener, private edge::HeldLease::Owner {
+class MqttGatewayLease final : private feed::Listener, private edge::HeldLease::Owner {
 public:
-    explicit Holder(edge::Gateway& gateway);
+    explicit MqttGatewayLease(edge::Gateway& gateway);
 
     void join(Link& link);
     void leave(Link& link);
@@ -102,11 +102,11 @@ private:
     struct Lease {
         Lease(edge::Gateway& gateway, Owner& owner, uint64_t id);
 
-        mqtt::Orders orders;  // it has steps while it is under way
+        mqtt::MqttRequestBatch orders;  // it has steps while it is under way
         bool is_fetching = false, wants_feeds = false;
         std::deque<uint64_t> writers, readers;
-        std::optional<feed::Subscription> bells;
-        Errands renewals, writes, reads;
+        std::optional<feed::Subscription> lease_notifications;
+        CommandStream renewals, writes, reads;
         edge::HeldLease held;
         edge::Timer write_again, read_again;
     };
@@ -118,7 +118,7 @@ private:
     bool will_flush_ = false;
     mqtt::Feeds feeds_;
     std::optional<Lease> lease_;  // set while there are links
-    edge::Anchor<Holder> anchor_{*this};
+    edge::Anchor<MqttGatewayLease> anchor_{*this};
 };
 
 }  // namespace asterias::edge_mqtt

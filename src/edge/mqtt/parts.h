@@ -21,14 +21,14 @@ struct Metrics {
     Gauge& connections;
 };
 
-struct Parts {
-    explicit Parts(edge::Gateway& owner);
+struct MqttParts {
+    explicit MqttParts(edge::Gateway& owner);
 
     edge::Gateway& gateway;
     Metrics metrics;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;
-    Holder holder{gateway};
+    MqttGatewayLease holder{gateway};
     Relay relay;
     Statistics statistics{gateway, relay};
     // These totals include only connections that buffer more than kSmallBytes.

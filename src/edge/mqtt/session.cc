@@ -91,7 +91,7 @@ Checked<> Session::take(const mqtt::Frame& frame) {
     return {};
 }
 
-void Session::on_outcome(const mqtt::Step& step, const mqtt::Outcome& outcome) {
+void Session::on_outcome(const mqtt::Step& step, const mqtt::MqttOutcome& outcome) {
     if (outcome.reason == Reason::TakenOver) connection_.fail(kTakenOver);
     retained_until_ = std::max(retained_until_, outcome.next);
     if (step.verb == Verb::Connect) {
@@ -125,7 +125,7 @@ void Session::go_on() {
 
 // --- the beginning and the end -------------------------------------------------------------------
 
-void Session::on_connected(const mqtt::Outcome& outcome) {
+void Session::on_connected(const mqtt::MqttOutcome& outcome) {
     if (is_failure(outcome.reason)) return connection_.fail({outcome.reason, outcome.why});
     session_ = outcome.session;
     // An earlier connection may have stored messages, or a will like that of this one.
@@ -325,7 +325,7 @@ bool Session::listen(const mqtt::Subscribed& subscribed) {
     return true;
 }
 
-void Session::on_filter(const mqtt::Step& step, const mqtt::Outcome& outcome) {
+void Session::on_filter(const mqtt::Step& step, const mqtt::MqttOutcome& outcome) {
     Fault result{outcome.reason, outcome.why};
     const bool is_new = !filters_.contains(step.name);
     if (step.verb == Verb::Unsubscribe) {
@@ -429,7 +429,8 @@ void Session::on_room() {
     add({.verb = Verb::Replay, .name = replays_.extract(replays_.begin()).value()});
 }
 
-// Without room it still asks, to learn whether the session was taken over.
+// The session requests messages even if it has no room for them, because the reply also reports
+// whether another connection has taken the session over.
 std::optional<mqtt::Want> Session::want() {
     if (!was_accepted_ || has_ended_) return std::nullopt;
     outbox_.has_more = false;

@@ -50,7 +50,7 @@ private:
         bool is_ready = false;
     };
 
-    void on_outcome(const mqtt::Step& step, const mqtt::Outcome& outcome) override;
+    void on_outcome(const mqtt::Step& step, const mqtt::MqttOutcome& outcome) override;
     std::optional<mqtt::Want> want() override;
     void on_page(const mqtt::Page& page) override;
     void on_lost(std::string_view why) override;
@@ -59,7 +59,7 @@ private:
 
     void add(mqtt::Step step);
     void go_on();
-    void on_connected(const mqtt::Outcome& outcome);
+    void on_connected(const mqtt::MqttOutcome& outcome);
     void say_farewell();
     Checked<> take_publish(mqtt::Publish publish);
     enum class Way : uint8_t { Relay, Store, NotYet };
@@ -70,7 +70,7 @@ private:
     void on_released(uint16_t id);
     void take_filters(Type type, mqtt::Subscribe packet);
     bool listen(const mqtt::Subscribed& subscribed);
-    void on_filter(const mqtt::Step& step, const mqtt::Outcome& outcome);
+    void on_filter(const mqtt::Step& step, const mqtt::MqttOutcome& outcome);
     void send_figures(const std::string& filter, const mqtt::Options& options);
     void complete(Answer& answer);
     Checked<> take_ack(Type type, const mqtt::Ack& ack);
@@ -85,7 +85,7 @@ private:
     void count_dropped();
 
     Connection& connection_;
-    Parts& parts_;
+    MqttParts& parts_;
     std::string client_, will_topic_;
     uint64_t session_ = 0;  // in the store
     uint32_t expiry_s_;

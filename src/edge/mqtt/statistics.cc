@@ -95,9 +95,9 @@ void Statistics::tick() {
     is_reporting_ = true;
     const mqtt::Tally tally{{traffic.counts.begin(), traffic.counts.end()}};
     traffic = {};
-    if (!errands_) errands_.emplace(gateway_);
-    errands_->run(command_of(mqtt::Call::Tally, tally),
-                  [this](const kv::Reply&) { is_reporting_ = false; });
+    if (!command_stream_) command_stream_.emplace(gateway_);
+    command_stream_->run(command_of(mqtt::Call::Tally, tally),
+                         [this](const kv::Reply&) { is_reporting_ = false; });
 }
 
 void Statistics::read(Reader reader) {
@@ -112,9 +112,9 @@ void Statistics::send_read() {
     is_reading_ = true;
     for (Reader& reader : std::exchange(waiting_, {}))
         served_.push_back(std::move(reader));
-    if (!errands_) errands_.emplace(gateway_);
-    errands_->run(command_of(mqtt::Call::Figures, mqtt::Tally()),
-                  std::bind_front(&Statistics::on_read, this));
+    if (!command_stream_) command_stream_.emplace(gateway_);
+    command_stream_->run(command_of(mqtt::Call::Figures, mqtt::Tally()),
+                         std::bind_front(&Statistics::on_read, this));
 }
 
 // After an error, the next tick reads again.

@@ -35,7 +35,7 @@ private:
     std::vector<bool> has_changed_;         // for each figure, since `last_published_`
     std::vector<Reader> served_, waiting_;  // by the read that is under way, and by the next one
     bool is_reporting_ = false, is_reading_ = false;
-    std::optional<Errands> errands_;
+    std::optional<CommandStream> command_stream_;
     edge::Timer timer_;
 };
 

@@ -28,7 +28,7 @@ struct Transport::Web {
     edge::Anchor<Transport> anchor;
 };
 
-Transport::Transport(Parts& parts, std::unique_ptr<port::Connection> socket,
+Transport::Transport(MqttParts& parts, std::unique_ptr<port::Connection> socket,
                      std::function<void(const Fault&)> fail)
     : parts_(parts), socket_(std::move(socket)), fail_(std::move(fail)) {}
 

@@ -13,7 +13,7 @@ namespace asterias::edge_mqtt {
 class Transport final : private port::ConnectionHandler {
 public:
     // `fail` is called in place of on_end_of_stream() after a bad request or frame.
-    Transport(Parts& parts, std::unique_ptr<port::Connection> socket,
+    Transport(MqttParts& parts, std::unique_ptr<port::Connection> socket,
               std::function<void(const Fault&)> fail);
     ~Transport() override;
 
@@ -40,7 +40,7 @@ private:
     void take_frames(std::string_view input, size_t& at);
     void send_frames();
 
-    Parts& parts_;
+    MqttParts& parts_;
     const std::unique_ptr<port::Connection> socket_;
     const std::function<void(const Fault&)> fail_;
     port::ConnectionHandler* handler_ = nullptr;

@@ -13,7 +13,7 @@ namespace asterias::edge {
 namespace {
 
 constexpr Duration kRefreshAgain = milliseconds(50);
-constexpr Duration kStalePatience = seconds(2);  // longer than an election
+constexpr Duration kStaleTimeout = seconds(2);  // longer than an election
 constexpr size_t kSearchWork = 64 * 1024;
 
 constexpr std::string_view kNoCopy =
@@ -145,7 +145,7 @@ void NameSearch::rest(std::string topic, uint64_t next_change) {
         deadline_.start(milliseconds(*search_.wait_ms), [this] { unblock(std::nullopt); });
     // End the wait if this node stays cut off, so that the client can ask another node.
     if (!search_.may_be_stale && is_stale() && !retry_.running())
-        retry_.start(kStalePatience, [this] {
+        retry_.start(kStaleTimeout, [this] {
             if (is_stale()) unblock(std::nullopt);
         });
     quiet_until_ = next_change;

@@ -9,7 +9,8 @@
 namespace asterias::edge_proxy {
 namespace {
 
-// The client's side of a call. The client owns it and the door owns the Call. Either may end first.
+// The client's side of a call. The client owns it and the door owns the ProxyCall. Either may end
+// first.
 class Asking final : public edge::Steps {
 public:
     using Begin = std::function<void(Asking&)>;
@@ -37,10 +38,10 @@ private:
     edge::Anchor<Asking> anchor_{*this};
 };
 
-class Call final : public Guest, private Receiver {
+class ProxyCall final : public Guest, private Receiver {
 public:
-    Call(Parts& parts, uint64_t id, Asking& asking, route::ServiceCall call);
-    ~Call() override;
+    ProxyCall(ProxyParts& parts, uint64_t id, Asking& asking, route::ServiceCall call);
+    ~ProxyCall() override;
 
     void begin();
     void finish() override {}
@@ -56,7 +57,7 @@ private:
     void on_end() override;
     void on_failure(const Refusal& refusal) override;
 
-    Parts& parts_;
+    ProxyParts& parts_;
     const uint64_t id_;
     Asking* asking_;
     const route::ServiceCall call_;
@@ -69,10 +70,10 @@ private:
     kv::Reply reply_ = kv::Reply::list();
     BytesBuilder body_;
     size_t charged_ = 0;
-    edge::Anchor<Call> anchor_{*this};
+    edge::Anchor<ProxyCall> anchor_{*this};
 };
 
-Call::Call(Parts& parts, uint64_t id, Asking& asking, route::ServiceCall call)
+ProxyCall::ProxyCall(ProxyParts& parts, uint64_t id, Asking& asking, route::ServiceCall call)
     : parts_(parts),
       id_(id),
       asking_(&asking),
@@ -92,17 +93,17 @@ Call::Call(Parts& parts, uint64_t id, Asking& asking, route::ServiceCall call)
 }
 
 // A call is destroyed unanswered only when the node stops. The gateway then ends the client.
-Call::~Call() {
+ProxyCall::~ProxyCall() {
     if (asking_) asking_->on_gone = nullptr;
     parts_.gateway.command_budget.release(charged_);
 }
 
-void Call::charge(size_t bytes) {
+void ProxyCall::charge(size_t bytes) {
     charged_ += bytes;
     parts_.gateway.command_budget.charge(bytes);
 }
 
-void Call::begin() {
+void ProxyCall::begin() {
     if (is_looping(request_))
         return end(
             kv::Reply::error("LOOP the call has passed the proxy 8 times (proxy-passes-max)"));
@@ -112,13 +113,13 @@ void Call::begin() {
         Limiter::add_claims(claims, (*target)->key, (*target)->policy.limit, sender());
     parts_.plan_sweep();
     parts_.limiter.take(std::move(claims), [weak = anchor_.weak()](Duration wait) {
-        Call* self = weak.get();
+        ProxyCall* self = weak.get();
         if (self && self->asking_)
             wait > Duration() ? self->on_failure(rate_limited(wait)) : self->send();
     });
 }
 
-void Call::send() {
+void ProxyCall::send() {
     auto target = parts_.targets.find(call_.service, parts_.now());
     if (!target) return on_failure(target.error());
     const Forwarding forwarding{.address = address_,
@@ -135,7 +136,7 @@ void Call::send() {
                      .client = &peer_});
 }
 
-void Call::on_head(const http::Message& response, std::string_view) {
+void ProxyCall::on_head(const http::Message& response, std::string_view) {
     if (spans_) spans_->on_response(response.status);
     reply_.items = {kv::Reply::number(response.status), kv::Reply::list()};
     auto& headers = reply_.items[1].items;
@@ -147,7 +148,7 @@ void Call::on_head(const http::Message& response, std::string_view) {
                                        edge::bulk_of(std::to_string(*response.length))});
 }
 
-void Call::on_piece(const Bytes& piece) {
+void ProxyCall::on_piece(const Bytes& piece) {
     if (body_.size() + piece.size() > parts_.gateway.options.value_bytes_max)
         return end(kv::Reply::error(
             "UNKNOWN the request has run, but its response is longer than value-bytes-max. A "
@@ -160,17 +161,17 @@ void Call::on_piece(const Bytes& piece) {
     charge(piece.size());
 }
 
-void Call::on_end() {
+void ProxyCall::on_end() {
     reply_.items.push_back(kv::Reply::bulk(body_.take()));
     end(std::move(reply_));
 }
 
-void Call::on_failure(const Refusal& refusal) {
+void ProxyCall::on_failure(const Refusal& refusal) {
     if (spans_) spans_->on_failure(refusal.cause);
     end(edge::error_of(refusal.text));
 }
 
-void Call::end(std::optional<kv::Reply> reply) {
+void ProxyCall::end(std::optional<kv::Reply> reply) {
     if (spans_) spans_->end();
     Asking* asking = std::exchange(asking_, nullptr);
     exchange_.cancel();
@@ -178,10 +179,10 @@ void Call::end(std::optional<kv::Reply> reply) {
     if (reply) asking->answer(std::move(*reply));
 }
 
-void begin_call(Parts& parts, Asking& asking, route::ServiceCall call) {
+void begin_call(ProxyParts& parts, Asking& asking, route::ServiceCall call) {
     const uint64_t id = ++parts.last_guest;
-    auto made = std::make_unique<Call>(parts, id, asking, std::move(call));
-    Call& own = *made;
+    auto made = std::make_unique<ProxyCall>(parts, id, asking, std::move(call));
+    ProxyCall& own = *made;
     parts.guests.emplace(id, std::move(made));
     own.begin();
 }
@@ -189,7 +190,7 @@ void begin_call(Parts& parts, Asking& asking, route::ServiceCall call) {
 }  // namespace
 
 // The command begins only after the client's earlier commands, and the door may be gone by then.
-void start_command(Parts& parts, edge::Client& client, kv::Command command, edge::Show show) {
+void start_command(ProxyParts& parts, edge::Client& client, kv::Command command, edge::Show show) {
     if (!command.request.client.empty() || !command.fence.empty())
         return client.refuse(
             "ERR a call takes no request number; give it the header Idempotency-Key");
@@ -203,7 +204,7 @@ void start_command(Parts& parts, edge::Client& client, kv::Command command, edge
         return client.refuse(read.error().context);
     }
     const auto begin = [weak = parts.anchor.weak(), call, name](Asking& asking) {
-        Parts* own = weak.get();
+        ProxyParts* own = weak.get();
         if (!own || own->is_closed) return asking.answer(kv::Reply::error(edge::kNotServing));
         if (call) return begin_call(*own, asking, *call);
         asking.answer(edge::bulk_of(own->board.stats(name, own->now())));

@@ -7,6 +7,6 @@
 namespace asterias::edge_proxy {
 
 // The door registers this function with edge::set_proxy().
-void start_command(Parts& parts, edge::Client& client, kv::Command command, edge::Show show);
+void start_command(ProxyParts& parts, edge::Client& client, kv::Command command, edge::Show show);
 
 }  // namespace asterias::edge_proxy

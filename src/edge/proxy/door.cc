@@ -46,7 +46,7 @@ private:
     void accept_tcp(uint16_t number, std::unique_ptr<port::Connection> connection);
 
     std::vector<Listener> listeners_;  // the sessions in `parts_` point to them
-    Parts parts_;
+    ProxyParts parts_;
     std::vector<std::unique_ptr<port::Listener>> sockets_;
     std::map<uint16_t, TcpPort> ports_;
     std::optional<names::View::Watcher> watcher_;

@@ -10,7 +10,7 @@
 namespace asterias::edge_proxy {
 namespace {
 
-using Outcome = Service::Outcome;
+using AttemptOutcome = Service::AttemptOutcome;
 
 // An instance may close an idle connection just as a request is sent. A request that cannot be
 // repeated reuses only a connection idle for less than this, below any usual idle timeout.
@@ -37,7 +37,7 @@ Duration idle_time_of(const http::Message& response) {
 
 }  // namespace
 
-Exchange::Exchange(Parts& parts, Receiver& receiver)
+Exchange::Exchange(ProxyParts& parts, Receiver& receiver)
     : parts_(parts), receiver_(receiver), timer_(parts.shard, [this] { on_time(); }) {}
 
 Exchange::~Exchange() {
@@ -116,7 +116,7 @@ void Exchange::attempt() {
 }
 
 // `parts` must outlive the task, which runs in its scope.
-port::Task<> Exchange::dial(Parts& parts, edge::Weak<Exchange> self, uint64_t serial,
+port::Task<> Exchange::dial(ProxyParts& parts, edge::Weak<Exchange> self, uint64_t serial,
                             TargetPtr target, port::Address address, bool asks_http2) {
     if (!self.get() || self.get()->serial_ != serial) co_return;
     const std::string preamble = self.get()->preamble_;
@@ -129,7 +129,7 @@ port::Task<> Exchange::dial(Parts& parts, edge::Weak<Exchange> self, uint64_t se
         if (!preamble.empty() && std::ranges::count(exchange->own_instances_, address) == 0)
             exchange->own_instances_.push_back(address);
         exchange->use(std::make_unique<Link>(
-            parts.pool, Link::Place{address.port, address.host, exchange->pool_key()},
+            parts.pool, Link::PoolAddress{address.port, address.host, exchange->pool_key()},
             std::move(*made)));
     } else {
         exchange->on_unreachable(made.error(), false);
@@ -144,7 +144,7 @@ void Exchange::on_unreachable(const Error& why, bool has_connected) {
     const route::Policy& policy = target_->policy;
     const bool may_lack_http2 = is_grpc_ && policy.protocol != route::Policy::Protocol::Http2 &&
                                 (has_connected || policy.tls);
-    if (!retry({.outcome = Outcome::Unreachable,
+    if (!retry({.outcome = AttemptOutcome::Unreachable,
                 .why = why.describe(),
                 .may_retry = true,
                 .is_answer = may_lack_http2,
@@ -264,7 +264,7 @@ void Exchange::take_text(const http::Parsed<std::string_view>& text) {
             wrong->code == 431
                 ? "its head has too many headers, or is longer than proxy-head-bytes-max"
                 : std::string(wrong->why);
-        retry({.outcome = Outcome::Failed, .why = why, .is_answer = true});
+        retry({.outcome = AttemptOutcome::Failed, .why = why, .is_answer = true});
         fail(502, "bad-response", "has sent a response that cannot be passed on: " + why, true);
     } else if (response.status >= 200 || response.status == 101) {
         take_head(response, **text);
@@ -289,7 +289,7 @@ void Exchange::take_head(const http::Message& response, std::string_view text) {
     const int status = response.status;
     const bool has_failed =
         (status >= 502 && status <= 504) || (is_grpc_ && is_grpc_unavailable(response));
-    if (has_failed && retry({.outcome = Outcome::Failed,
+    if (has_failed && retry({.outcome = AttemptOutcome::Failed,
                              .why = "status " + std::to_string(status),
                              .may_retry = status == 503 && retries_503_,
                              .needs_fresh = true,
@@ -431,7 +431,7 @@ void Exchange::lose_stream(const http2::Event& closed) {
             fail(503, "busy", "has refused the request", false);
         return;
     }
-    if (!retry({.outcome = Outcome::Failed,
+    if (!retry({.outcome = AttemptOutcome::Failed,
                 .why = is_lost ? std::string_view(closed.text) : "it has reset a stream",
                 .may_retry = is_early,
                 .is_answer = !is_lost}))
@@ -455,7 +455,7 @@ void Exchange::lose(std::string_view why) {
     const bool was_uploading = !has_request_ended_ || link_->connection->unsent() > 0;
     const bool is_excused =
         was_uploading || (is_early ? link_->is_reused : stage_ == Stage::Tunnel);
-    if (!retry({is_excused ? std::nullopt : std::optional(Outcome::Failed), why, is_early}))
+    if (!retry({is_excused ? std::nullopt : std::optional(AttemptOutcome::Failed), why, is_early}))
         fail(502, "broken", "has broken off the connection", !was_uploading);
 }
 
@@ -474,7 +474,7 @@ void Exchange::on_time() {
     const bool counts =
         stage_ <= Stage::Head && (due_ <= deadline_ || parts_.now() - call_.began > slow);
     if (counts)
-        retry({.outcome = Outcome::Failed, .why = "no response in time", .is_answer = true});
+        retry({.outcome = AttemptOutcome::Failed, .why = "no response in time", .is_answer = true});
     fail(504, "timeout", "has not answered in time", counts);
 }
 

@@ -54,7 +54,7 @@ public:
         const port::PeerIdentity* client = nullptr;  // for the PROXY protocol; only for start()
     };
 
-    Exchange(Parts& parts, Receiver& receiver);
+    Exchange(ProxyParts& parts, Receiver& receiver);
     ~Exchange() override;
 
     // Requires: write_request() has filled `head`. May call on_failure() before it returns.
@@ -88,7 +88,7 @@ private:
     enum class Stage : uint8_t { Dialing, Head, Body, Tunnel };
 
     void attempt();
-    static port::Task<> dial(Parts& parts, edge::Weak<Exchange> self, uint64_t serial,
+    static port::Task<> dial(ProxyParts& parts, edge::Weak<Exchange> self, uint64_t serial,
                              TargetPtr target, port::Address address, bool asks_http2);
     void name_client(const Plan& plan);
     void drop_own_links();
@@ -125,7 +125,7 @@ private:
     void wait(Duration time);
     void fail(int status, std::string_view cause, std::string_view why, bool counts);
 
-    Parts& parts_;
+    ProxyParts& parts_;
     Receiver& receiver_;
     TargetPtr target_;
     Admission call_;

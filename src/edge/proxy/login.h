@@ -8,7 +8,7 @@ namespace asterias::edge_proxy {
 
 class Login {
 public:
-    Login(Parts& parts, port::PeerIdentity peer, std::string service)
+    Login(ProxyParts& parts, port::PeerIdentity peer, std::string service)
         : parts_(parts), peer_(std::move(peer)), service_(std::move(service)) {}
     Login(const Login&) = delete;
     ~Login();
@@ -27,7 +27,7 @@ private:
     bool may_call(const edge::User& user) const;
     edge::Logins logins() const { return {parts_.shard, parts_.gateway.options.guard, "proxy"}; }
 
-    Parts& parts_;
+    ProxyParts& parts_;
     const port::PeerIdentity peer_;
     const std::string service_;
     std::optional<edge::User> user_;

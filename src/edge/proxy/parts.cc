@@ -4,19 +4,19 @@
 
 namespace asterias::edge_proxy {
 
-uint64_t Parts::random() {
+uint64_t ProxyParts::random() {
     if (!prng) prng.emplace(shard.entropy().next());
     return prng->next();
 }
 
-bool Parts::has_no_copy() const {
+bool ProxyParts::has_no_copy() const {
     const names::View* view = gateway.about.names;
     return view && view->read([](const names::Copy& copy) {
         return copy.state == names::Copy::State::Missing;
     });
 }
 
-bool Parts::make_room() {
+bool ProxyParts::make_room() {
     while (descriptors() >= options.descriptors()) {
         if (pool.close_one() || trunks.close_one()) continue;
         const auto idle =
@@ -27,16 +27,16 @@ bool Parts::make_room() {
     return true;
 }
 
-void Parts::dismiss(uint64_t guest) {
+void ProxyParts::dismiss(uint64_t guest) {
     shard.post([weak = anchor.weak(), guest] {
-        Parts* self = weak.get();
+        ProxyParts* self = weak.get();
         if (!self) return;
         self->guests.erase(guest);
         if (self->guests.empty() && self->on_empty) self->on_empty();
     });
 }
 
-void Parts::plan_sweep() {
+void ProxyParts::plan_sweep() {
     if (sweeper.running()) return;
     sweeper.start(seconds(5), [this] {
         const bool has_links = pool.sweep(), has_trunks = trunks.sweep(),
@@ -45,7 +45,7 @@ void Parts::plan_sweep() {
     });
 }
 
-void Parts::log_access(const Access& access) const {
+void ProxyParts::log_access(const Access& access) const {
     const WallTime wall = shard.clock().wall();
     options.log_access(logs_json() ? json_line(access, wall, now() - access.began)
                                    : combined_line(access, wall));
@@ -61,7 +61,7 @@ std::string proxy_header_for(route::ProxyProtocol version, const port::PeerIdent
         version, route::Endpoints{{*source, remote.port}, {*destination, client->local.port}});
 }
 
-port::Task<Result<std::unique_ptr<port::Connection>>> connect_to(Parts& parts,
+port::Task<Result<std::unique_ptr<port::Connection>>> connect_to(ProxyParts& parts,
                                                                  const route::Policy& policy,
                                                                  port::Address address,
                                                                  std::string preamble,

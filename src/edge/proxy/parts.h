@@ -34,7 +34,7 @@ public:
     virtual std::optional<edge::Sighting> sighting() const { return std::nullopt; }
 };
 
-struct Parts {
+struct ProxyParts {
     edge::Gateway& gateway;
     const Options options;
     port::Shard& shard = gateway.shard;
@@ -44,8 +44,8 @@ struct Parts {
     Table table{};
     Targets targets{board, gateway.about.names};
     // Null in the simulator.
-    const std::shared_ptr<edge_certificate::Shelf> certificates =
-        edge_certificate::make_shelf(gateway);
+    const std::shared_ptr<edge_certificate::CertificateCache> certificates =
+        edge_certificate::make_certificate_cache(gateway);
     Pool pool{shard};
     Trunks trunks{*this};
     Limiter limiter{gateway, board};
@@ -62,7 +62,7 @@ struct Parts {
     std::function<void()> on_empty{};
     uint64_t last_guest = 0;
     std::map<uint64_t, std::unique_ptr<Guest>> guests{};
-    edge::Anchor<Parts> anchor{*this};
+    edge::Anchor<ProxyParts> anchor{*this};
 
     Instant now() const { return shard.clock().now(); }
     uint64_t random();
@@ -81,7 +81,7 @@ struct Parts {
 };
 
 // Opens a connection to an instance, which begins with `preamble`. The caller awaits it at once.
-port::Task<Result<std::unique_ptr<port::Connection>>> connect_to(Parts& parts,
+port::Task<Result<std::unique_ptr<port::Connection>>> connect_to(ProxyParts& parts,
                                                                  const route::Policy& policy,
                                                                  port::Address address,
                                                                  std::string preamble,

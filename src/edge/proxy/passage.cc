@@ -54,7 +54,7 @@ bool delegates_body(const http::Message& response, const route::HeaderRules& rul
 
 }  // namespace
 
-Passage::Passage(Parts& parts, Outlet& outlet, Client client)
+Passage::Passage(ProxyParts& parts, Outlet& outlet, Client client)
     : exchange(parts, *this),
       parts_(parts),
       logged_(parts.options.log_access ? std::make_unique<LoggedOutlet>(outlet) : nullptr),

@@ -53,7 +53,7 @@ public:
         return {peer, address_of(peer), peer.is_encrypted, &listener};
     }
 
-    Passage(Parts& parts, Outlet& outlet, Client client);
+    Passage(ProxyParts& parts, Outlet& outlet, Client client);
     ~Passage();
 
     // Parses a request head. If no refusal is returned, the caller must call begin() next.
@@ -109,7 +109,7 @@ private:
     void on_end() override;
     void on_failure(const Refusal& refusal) override;
 
-    Parts& parts_;
+    ProxyParts& parts_;
     const std::unique_ptr<LoggedOutlet> logged_;  // null without an access log
     Outlet& outlet_;
     Client client_;  // of the current request

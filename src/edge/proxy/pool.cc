@@ -4,7 +4,7 @@
 
 namespace asterias::edge_proxy {
 
-Link::Link(Pool& pool, Place place, std::unique_ptr<port::Connection> own)
+Link::Link(Pool& pool, PoolAddress place, std::unique_ptr<port::Connection> own)
     : connection(std::move(own)), pool_(pool), place_(std::move(place)) {
     ++pool_.links_;
     connection->start(*this);

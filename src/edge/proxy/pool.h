@@ -16,19 +16,19 @@ class Pool;
 // A pooled connection. A socket's handler cannot change, so Link forwards the events to `user`.
 class Link final : private port::ConnectionHandler {
 public:
-    struct Place {
+    struct PoolAddress {
         uint16_t port;
         std::string host, trust;
     };
     struct ByPlace {
         using is_transparent = void;  // NOLINT(readability-identifier-naming): as the library asks
         using Key = std::tuple<uint16_t, std::string_view, std::string_view>;
-        static Key key_of(const Place& one) { return {one.port, one.host, one.trust}; }
+        static Key key_of(const PoolAddress& one) { return {one.port, one.host, one.trust}; }
         static const Key& key_of(const Key& key) { return key; }
         bool operator()(const auto& a, const auto& b) const { return key_of(a) < key_of(b); }
     };
 
-    Link(Pool& pool, Place place, std::unique_ptr<port::Connection> own);
+    Link(Pool& pool, PoolAddress place, std::unique_ptr<port::Connection> own);
     ~Link() override;
 
     port::ConnectionHandler* user = nullptr;
@@ -43,7 +43,7 @@ private:
     void on_drained() override;
 
     Pool& pool_;
-    const Place place_;
+    const PoolAddress place_;
     bool is_idle_ = false;
     Instant idle_since_{}, idle_until_{};
 };
@@ -74,7 +74,8 @@ private:
 
     port::Shard& shard_;
     size_t links_ = 0;
-    std::map<Link::Place, std::deque<std::unique_ptr<Link>>, ByPlace> idle_;  // the oldest first
+    std::map<Link::PoolAddress, std::deque<std::unique_ptr<Link>>, ByPlace>
+        idle_;  // the oldest first
     std::vector<std::unique_ptr<Link>> retired_;
     edge::Anchor<Pool> anchor_{*this};
 };

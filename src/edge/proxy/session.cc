@@ -7,7 +7,7 @@ constexpr Duration kShrinkAfter = milliseconds(100);
 
 }  // namespace
 
-Session::Session(Parts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
+Session::Session(ProxyParts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
                  const Listener& listener)
     : parts_(parts),
       id_(id),

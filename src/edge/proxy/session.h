@@ -11,7 +11,7 @@ namespace asterias::edge_proxy {
 
 class Session final : public Guest, private port::ConnectionHandler, private Outlet {
 public:
-    Session(Parts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
+    Session(ProxyParts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
             const Listener& listener);
     ~Session() override;
 
@@ -60,7 +60,7 @@ private:
     void on_time();
     void end();
 
-    Parts& parts_;
+    ProxyParts& parts_;
     const uint64_t id_;
     const Instant began_ = parts_.now();
     const std::unique_ptr<port::Connection> connection_;

@@ -17,7 +17,7 @@ std::optional<json::Value> rule_in(const names::Directory& directory, route::Kin
 
 // Returns why there are none, in case there are none.
 std::string_view add_places(const names::Copy& copy, const names::Service* service,
-                            std::vector<balance::Place>& places) {
+                            std::vector<balance::MemberAddress>& places) {
     if (!service || service->all.empty())
         return " has no instance. Register one, or see asterias service list";
     std::string_view why_none = " has no healthy instance. See asterias service list";
@@ -81,7 +81,7 @@ std::expected<TargetPtr, Refusal> Targets::read(const names::Copy& copy, const s
                         "service by its own name, or let a user who may make the link again"});
     const std::string real(path.view());
     const names::Service* registered = copy.directory.service(real);
-    std::vector<balance::Place> places;
+    std::vector<balance::MemberAddress> places;
     const std::string_view why_none = add_places(copy, registered, places);
     if (!registered)
         return std::unexpected(

@@ -2,7 +2,7 @@
 
 namespace asterias::edge_proxy {
 
-Tunnel::Tunnel(Parts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
+Tunnel::Tunnel(ProxyParts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
                RoutePtr route)
     : parts_(parts),
       id_(id),

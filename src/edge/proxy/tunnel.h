@@ -8,7 +8,8 @@ namespace asterias::edge_proxy {
 
 class Tunnel final : public Guest, private port::ConnectionHandler, private Receiver {
 public:
-    Tunnel(Parts& parts, uint64_t id, std::unique_ptr<port::Connection> connection, RoutePtr route);
+    Tunnel(ProxyParts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
+           RoutePtr route);
     ~Tunnel() override;
 
     std::optional<edge::Sighting> sighting() const override {
@@ -34,7 +35,7 @@ private:
     void refuse(std::string_view cause);
     void end();
 
-    Parts& parts_;
+    ProxyParts& parts_;
     const uint64_t id_;
     const Instant began_ = parts_.now();
     const std::unique_ptr<port::Connection> connection_;

@@ -24,12 +24,13 @@ private:
         Feature::start(client, spec, std::move(command), show);
     }
 
-    std::optional<Bell> bell_of(const kv::Command& command) const override {
+    std::optional<NotificationKey> notification_key_of(const kv::Command& command) const override {
         const auto wait_ms = queue::read_request(command)->wait_ms;
         if (!wait_ms) return std::nullopt;
         const Bytes& name = command.values[0];
-        return Bell{queue::bell_of_queue(name.view()), *wait_ms,
-                    queue::facet_of(directory.cached(name).value_or(queue::Place()).group)};
+        return NotificationKey{
+            queue::notification_of_queue(name.view()), *wait_ms,
+            queue::facet_of(directory.cached(name).value_or(queue::QueueLocation()).group)};
     }
     bool intercepts(const execute::Request& request) const override {
         return streams_.wants(request);

@@ -11,7 +11,7 @@ namespace {
 
 using edge::bulk_of, edge::is;
 
-constexpr Duration kOpenPatience = seconds(1);
+constexpr Duration kOpenTimeout = seconds(1);
 constexpr std::string_view kNoTarget = "ERR The client ID you want redirect to does not exist";
 
 // Parses the argument of REDIRECT. Returns the error, or an empty string on success.
@@ -154,7 +154,7 @@ void Tracker::adopt(Options wanted) {
     on_slot_ = client_.replies.next();
     client_.replies.add().reply = kv::Reply::ok();
     client_.intake.hold(Hold::Answer);
-    timer_.start(kOpenPatience, [this] { answer_on(); });
+    timer_.start(kOpenTimeout, [this] { answer_on(); });
 }
 
 void Tracker::answer_on() {

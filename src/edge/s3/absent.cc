@@ -51,7 +51,7 @@ std::unexpected<s3::Fault> not_configured(const AbsentFeature& feature) {
 
 }  // namespace
 
-Served get_absent_feature(Call& call) {
+Served get_absent_feature(S3Call& call) {
     CO_TRY(call.permit(Action::ListBucket, call.path(), true));
     CO_TRY(call.expect_bucket());
     const AbsentFeature& feature = absent_feature_of(call.request);
@@ -64,7 +64,7 @@ Served get_absent_feature(Call& call) {
     co_return call.respond(answer);
 }
 
-Served put_absent_feature(Call& call) {
+Served put_absent_feature(S3Call& call) {
     CO_TRY(call.permit(Action::CreateBucket, call.path(), true));
     CO_TRY(call.expect_bucket());
     const AbsentFeature& feature = absent_feature_of(call.request);
@@ -79,7 +79,7 @@ Served put_absent_feature(Call& call) {
     co_return s3::unsupported("the feature " + std::string(feature.parameter) + " of buckets");
 }
 
-Served delete_absent_feature(Call& call) {
+Served delete_absent_feature(S3Call& call) {
     CO_TRY(call.permit(Action::CreateBucket, call.path(), true));
     CO_TRY(call.expect_bucket());
     const AbsentFeature& feature = absent_feature_of(call.request);

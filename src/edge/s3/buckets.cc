@@ -32,7 +32,7 @@ struct Page {
     }
 };
 
-Checked<Page> page_of(Call& call, std::string_view count_parameter,
+Checked<Page> page_of(S3Call& call, std::string_view count_parameter,
                       Action action = Action::ListBucket) {
     const s3::Request& request = call.request;
     Page page{request.text("prefix"), request.text("delimiter")};
@@ -54,7 +54,7 @@ Checked<std::string> position_of(const s3::Request& request, std::string_view ot
 
 // The right to list does not include the right to read metadata and tags.
 // The references must outlive the task.
-port::Task<> withhold_details(Call& call, file::Listing& listing) {
+port::Task<> withhold_details(S3Call& call, file::Listing& listing) {
     for (size_t i = 0; i < listing.details.size(); ++i) {
         co_await call.pace();
         const file::Path path{call.request.name.bucket, listing.entries[i].key};
@@ -113,7 +113,7 @@ std::string common_prefix(const Page& page, const std::string& key) {
 
 // The store knows no delimiter for uploads. So each further call skips the rest of a common prefix.
 // The references must outlive the task.
-port::Task<Checked<UploadPage>> find_uploads(Call& call, const Page& page, UploadPage result) {
+port::Task<Checked<UploadPage>> find_uploads(S3Call& call, const Page& page, UploadPage result) {
     file::ListMultiparts question{.bucket = call.request.name.bucket, .prefix = page.prefix};
     for (bool has_more = true; has_more;) {
         std::string skipped = common_prefix(page, result.last);
@@ -140,7 +140,7 @@ port::Task<Checked<UploadPage>> find_uploads(Call& call, const Page& page, Uploa
 }
 
 // Every node accepts every region. So a bucket without its own is in the region of its client.
-std::string region_of(const Call& call) {
+std::string region_of(const S3Call& call) {
     const std::string_view own = call.settings.text_of(file::Document::Kind::Region);
     if (!own.empty()) return std::string(own);
     const auto claim = s3::claim_of(call.request).value_or(std::nullopt);
@@ -151,7 +151,7 @@ std::string region_of(const Call& call) {
 }
 
 // As in S3, the existence of a bucket is not secret, so any right on files is enough.
-Checked<> check_existence(Call& call, Action action) {
+Checked<> check_existence(S3Call& call, Action action) {
     const edge::Access& access = call.access();
     const bool uses_files = access.runs(Action::GetObject) || access.runs(Action::PutObject) ||
                             access.runs(Action::ListBucket);
@@ -161,7 +161,7 @@ Checked<> check_existence(Call& call, Action action) {
 }
 
 // Returns true if another user has created the bucket, and the caller may not write all of it.
-bool is_foreign_bucket(const Call& call) {
+bool is_foreign_bucket(const S3Call& call) {
     const std::string owner = edge::owner_of(call.settings);
     return owner != edge::owner_of({}) && owner != call.user_name() &&
            !call.allows(Action::PutObject, call.path(), true);
@@ -169,7 +169,7 @@ bool is_foreign_bucket(const Call& call) {
 
 }  // namespace
 
-Served list_buckets(Call& call) {
+Served list_buckets(S3Call& call) {
     if (!call.allows(Action::ListAllMyBuckets))
         co_return call.permit(Action::ListAllMyBuckets, {"*"}, true);
     const std::string prefix = call.request.text("prefix");
@@ -201,7 +201,7 @@ Served list_buckets(Call& call) {
     co_return call.respond(result);
 }
 
-Served create_bucket(Call& call) {
+Served create_bucket(S3Call& call) {
     const std::string& bucket = call.request.name.bucket;
     // rclone creates the bucket before an upload, even if the user may write only part of it.
     if (!call.allows(Action::CreateBucket, call.path(), true) && call.allows(Action::PutObject))
@@ -231,24 +231,24 @@ Served create_bucket(Call& call) {
     co_return call.respond(200, {{"Location", "/" + bucket}});
 }
 
-Served delete_bucket(Call& call) {
+Served delete_bucket(S3Call& call) {
     CO_TRY(call.permit(Action::DeleteBucket, call.path(), true));
     CO_TRY(checked(co_await call.files.ask(file::RemoveBucket{call.request.name.bucket})));
     co_return call.respond(204);
 }
 
-Served head_bucket(Call& call) {
+Served head_bucket(S3Call& call) {
     CO_TRY(check_existence(call, Action::ListBucket));
     co_return call.respond(200, {{"x-amz-bucket-region", region_of(call)}});
 }
 
-Served get_bucket_location(Call& call) {
+Served get_bucket_location(S3Call& call) {
     CO_TRY(check_existence(call, Action::GetBucketLocation));
     co_return call.respond(s3::Document("LocationConstraint")
                                .content(call.settings.text_of(file::Document::Kind::Region)));
 }
 
-Served get_bucket_versioning(Call& call) {
+Served get_bucket_versioning(S3Call& call) {
     CO_TRY(check_existence(call, Action::GetBucketVersioning));
     const file::FindBucket question{call.request.name.bucket};
     const file::FoundBucket bucket = CO_TRY(checked(co_await call.files.ask(question)));
@@ -258,7 +258,7 @@ Served get_bucket_versioning(Call& call) {
     co_return call.respond(result);
 }
 
-Served list_objects(Call& call) {
+Served list_objects(S3Call& call) {
     const s3::Request& request = call.request;
     const Page page = CO_TRY(page_of(call, "max-keys"));
     const bool is_second = request.parameter("list-type").has_value();
@@ -290,7 +290,7 @@ Served list_objects(Call& call) {
     co_return call.respond(result);
 }
 
-Served list_object_versions(Call& call) {
+Served list_object_versions(S3Call& call) {
     const s3::Request& request = call.request;
     const Page page = CO_TRY(page_of(call, "max-keys", Action::ListBucketVersions));
     file::ListVersions question{request.name.bucket, page.prefix, page.delimiter,
@@ -319,7 +319,7 @@ Served list_object_versions(Call& call) {
     co_return call.respond(result);
 }
 
-Served list_uploads(Call& call) {
+Served list_uploads(S3Call& call) {
     const s3::Request& request = call.request;
     const Page page = CO_TRY(page_of(call, "max-uploads", Action::ListBucketMultipartUploads));
     UploadPage start{.last = request.text("key-marker")};

@@ -14,7 +14,7 @@ constexpr std::string_view kStaleCode = "OperationAborted";
 
 }  // namespace
 
-Call::Call(Parts& shared, edge_web::Exchange& of_server, s3::Request asked)
+S3Call::S3Call(S3Parts& shared, edge_web::Exchange& of_server, s3::Request asked)
     : files(shared.files),
       exchange(of_server),
       request(std::move(asked)),
@@ -26,7 +26,7 @@ Call::Call(Parts& shared, edge_web::Exchange& of_server, s3::Request asked)
 }
 
 // A request without a user counts against no user's limits.
-Checked<> Call::log_in() {
+Checked<> S3Call::log_in() {
     const int64_t second = files.shard().clock().wall().millis() / 1000;
     const auto claim = TRY(s3::claim_of(request));
     if (claim) TRY(s3::check_time(*claim, second));
@@ -36,7 +36,7 @@ Checked<> Call::log_in() {
     return s3::fault(503, "SlowDown", "this user is at its connections-max or commands-per-second");
 }
 
-Served Call::read_settings() {
+Served S3Call::read_settings() {
     if (request.name.bucket.empty()) co_return Checked<>();
     settings = CO_TRY(checked(co_await files.current_settings(request.name.bucket)));
     trust_ = Trust::Current;
@@ -45,7 +45,7 @@ Served Call::read_settings() {
 
 // A second run needs the body again, so the body must be small. The response to a request with
 // Origin has headers that depend on the settings even if the request fails.
-bool Call::presume_settings(s3::Operation operation) {
+bool S3Call::presume_settings(s3::Operation operation) {
     using enum s3::Operation;
     constexpr s3::Operation kPresuming[] = {GetObject, HeadObject, PutObject, DeleteObject,
                                             ListObjects};
@@ -57,18 +57,18 @@ bool Call::presume_settings(s3::Operation operation) {
     return true;
 }
 
-file::Premise Call::premise() {
+file::Premise S3Call::premise() {
     if (trust_ == Trust::Current) return {};
     trust_ = Trust::Submitted;
     return settings.premise(request.name.bucket);
 }
 
-Served Call::attempt(Served (*handler)(Call&)) {
+Served S3Call::attempt(Served (*handler)(S3Call&)) {
     CO_TRY(expect_owner(settings, "x-amz-expected-bucket-owner"));
     co_return co_await handler(*this);
 }
 
-Served Call::run(s3::Operation operation, Served (*handler)(Call&)) {
+Served S3Call::run(s3::Operation operation, Served (*handler)(S3Call&)) {
     operation_ = operation;
     Checked<> served = co_await attempt(handler);
     const bool is_unconfirmed =
@@ -84,19 +84,19 @@ Served Call::run(s3::Operation operation, Served (*handler)(Call&)) {
     co_return served;
 }
 
-Checked<> Call::expect_room() {
+Checked<> S3Call::expect_room() {
     const auto admitted = files.admit_growth(access_.user);
     if (!admitted) return std::unexpected(fault_of(admitted.error()));
     return {};
 }
 
-Checked<> Call::expect_bucket() const {
+Checked<> S3Call::expect_bucket() const {
     if (!settings.is_missing) return {};
     return std::unexpected(fault_of(file::failure_of(file::Refusal::NoBucket)));
 }
 
 // Without CORS rules any page may read what the public may, so its address must earn it nothing.
-edge::User Call::guest() {
+edge::User S3Call::guest() {
     auto user = parts_.logins.without_password(exchange.peer());
     const auto doubt = exchange.doubt_about_page();
     if (user && !doubt) {
@@ -110,12 +110,12 @@ edge::User Call::guest() {
     return edge::Access::nobody();
 }
 
-std::unexpected<s3::Fault> Call::unless_nobody(s3::Fault fault) const {
+std::unexpected<s3::Fault> S3Call::unless_nobody(s3::Fault fault) const {
     return has_user() ? std::unexpected(std::move(fault))
                       : s3::fault(403, "AccessDenied", anonymity_);
 }
 
-Checked<edge::User> Call::user_of(const s3::Claim& claim, int64_t second) {
+Checked<edge::User> S3Call::user_of(const s3::Claim& claim, int64_t second) {
     const edge::DirectoryPtr known = parts_.logins.directory();
     // A cluster without users accepts any key.
     if (!parts_.logins.has_users()) return guest();
@@ -140,12 +140,12 @@ Checked<edge::User> Call::user_of(const s3::Claim& claim, int64_t second) {
     return std::move(*user);
 }
 
-Checked<s3::Payload> Call::payload(s3::Payload::Options options) const {
+Checked<s3::Payload> S3Call::payload(s3::Payload::Options options) const {
     options.chain = chain_;
     return s3::Payload::of(request, std::move(options));
 }
 
-port::Task<Checked<Bytes>> Call::read(s3::Payload& payload) {
+port::Task<Checked<Bytes>> S3Call::read(s3::Payload& payload) {
     while (true) {
         if (unread_.empty() && form) {
             unread_ = CO_TRY(co_await form->read());
@@ -165,7 +165,7 @@ port::Task<Checked<Bytes>> Call::read(s3::Payload& payload) {
     }
 }
 
-port::Task<Checked<std::string>> Call::read_document(s3::Payload::Options options) {
+port::Task<Checked<std::string>> S3Call::read_document(s3::Payload::Options options) {
     s3::Payload body = CO_TRY(payload(std::move(options)));
     // Requests without a user must leave room for those of users.
     const size_t room = has_user() ? kDocumentsBytesMax : kDocumentsBytesMax / 2;
@@ -188,12 +188,12 @@ port::Task<Checked<std::string>> Call::read_document(s3::Payload::Options option
                         "meant an object, set the client to path-style addresses");
 }
 
-Checked<> Call::respond(int status, const http::Pairs& fields) {
+Checked<> S3Call::respond(int status, const http::Pairs& fields) {
     form ? form->respond(fields) : exchange.respond(status, fields);
     return {};
 }
 
-Checked<> Call::respond(s3::Document& document, http::Pairs fields) {
+Checked<> S3Call::respond(s3::Document& document, http::Pairs fields) {
     fields.emplace_back("Content-Type", "application/xml");
     exchange.respond(200, fields, document.finish());
     return {};

@@ -18,18 +18,18 @@ using s3::Checked;
 using Served = port::Task<Checked<>>;
 
 // The parts that the calls of one door share.
-struct Parts {
+struct S3Parts {
     edge::Files& files;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_keys;
     size_t document_bytes = 0;  // the total size of the XML bodies of running requests
 };
 
-class Call {
+class S3Call {
 public:
-    Call(Parts& shared, edge_web::Exchange& of_server, s3::Request asked);
-    Call(const Call&) = delete;
-    ~Call() { parts_.document_bytes -= document_bytes_; }
+    S3Call(S3Parts& shared, edge_web::Exchange& of_server, s3::Request asked);
+    S3Call(const S3Call&) = delete;
+    ~S3Call() { parts_.document_bytes -= document_bytes_; }
 
     // Identifies the user by the request's signature. A request that proves no user goes on with no
     // rights of its own. The methods below require the success of this one.
@@ -40,7 +40,7 @@ public:
     // first call to the store. Otherwise returns false.
     bool presume_settings(s3::Operation operation);
     // Runs the handler, and runs it again if it fails because presumed settings were outdated.
-    Served run(s3::Operation operation, Served (*handler)(Call&));
+    Served run(s3::Operation operation, Served (*handler)(S3Call&));
     // Returns what the store has to confirm, which is nothing after read_settings().
     file::Premise premise();
     // Fails if read_settings() has found no bucket.
@@ -100,7 +100,7 @@ public:
 private:
     Checked<edge::User> user_of(const s3::Claim& claim, int64_t second);
     edge::User guest();
-    Served attempt(Served (*handler)(Call&));
+    Served attempt(Served (*handler)(S3Call&));
 
     // rights/permits.cc has these, and the public methods that check rights.
     void describe(policy::Sender& sender) const;
@@ -114,7 +114,7 @@ private:
                              const file::Stat& stat);
     Checked<> enforce(edge::Access::Verdict found, const policy::Question& question);
 
-    Parts& parts_;
+    S3Parts& parts_;
     edge::Access access_;
     std::string anonymity_;  // why the request has no user
     std::optional<s3::Claim> claim_;
@@ -132,7 +132,7 @@ private:
 s3::Fault fault_of(const file::Failure& failure);
 
 template <typename T>
-Checked<T> checked(file::Outcome<T> outcome) {
+Checked<T> checked(file::FileOutcome<T> outcome) {
     return outcome ? Checked<T>(std::move(*outcome)) : std::unexpected(fault_of(outcome.error()));
 }
 

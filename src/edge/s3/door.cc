@@ -15,7 +15,7 @@
 namespace asterias::edge_s3 {
 namespace {
 
-constexpr Served (*kHandlers[])(Call&) = {
+constexpr Served (*kHandlers[])(S3Call&) = {
 #define OPERATION(id, handler, ...) handler,
 #include "proto/s3/operations.def"
 };
@@ -37,7 +37,7 @@ port::Task<Checked<bool>> has_local_bucket(edge::Files& files, const http::Head&
 
 // Refuses an ambiguous request, in which an unknown host name begins with one bucket and the path
 // with another. The references must outlive the task.
-Served check_host(Call& call, const s3::Hosts& hosts) {
+Served check_host(S3Call& call, const s3::Hosts& hosts) {
     const std::string_view host = call.request.header("host").value_or("");
     const std::vector<std::string> names = s3::possible_buckets(host, hosts);
     if (std::ranges::count(names, call.request.name.bucket) > 0) co_return Checked<>();
@@ -76,7 +76,7 @@ bool is_probe(const s3::Request& request) {
 
 // A read succeeds only if a majority of the replicas confirms its leader.
 // The call must outlive the task.
-Served answer_probe(Call& call) {
+Served answer_probe(S3Call& call) {
     if (!call.request.path.contains("cluster")) co_return call.respond(200);
     const file::ListBuckets question{.count = 1};
     const auto found = co_await call.files.ask(question);
@@ -84,7 +84,7 @@ Served answer_probe(Call& call) {
 }
 
 // Finds out who makes the request. The references must outlive the task.
-Served identify(Call& call, Form& form) {
+Served identify(S3Call& call, Form& form) {
     if (call.request.header("origin")) CO_TRY(co_await call.read_settings());
     if (s3::is_form(call.request)) {
         const int64_t second = call.files.shard().clock().wall().millis() / 1000;
@@ -137,7 +137,7 @@ private:
             CO_TRY(co_await has_local_bucket(parts_.files, exchange.head(), hosts_));
         s3::Request request = CO_TRY(s3::read_request(exchange.head(), is_local ? local_ : hosts_));
         Form form(exchange);
-        Call call(parts_, exchange, std::move(request));
+        S3Call call(parts_, exchange, std::move(request));
         if (is_probe(call.request)) co_return co_await answer_probe(call);
         if (call.request.method == "OPTIONS") co_return co_await answer_preflight(call);
         const Checked<> identified = co_await identify(call, form);
@@ -161,7 +161,7 @@ private:
 
     edge::Recorder& recorder_;
     RequestIds ids_;
-    Parts parts_;
+    S3Parts parts_;
     const s3::Hosts hosts_, local_{.domains = "localhost"};
 };
 

@@ -19,7 +19,7 @@ bool is_checksum_value(const file::Header& header) {
     return take_prefix(name, "x-amz-checksum-") && s3::checksum_named(name);
 }
 
-Checked<std::string> customer_key_of(const Call& call, std::string_view prefix) {
+Checked<std::string> customer_key_of(const S3Call& call, std::string_view prefix) {
     std::string key = TRY(s3::customer_key_in(call.request, prefix));
     if (key.empty() || call.exchange.is_encrypted() || call.exchange.is_on_loopback()) return key;
     return s3::invalid("a request with an SSE-C key needs TLS, unless it comes over loopback");
@@ -34,7 +34,7 @@ void Target::conceal_checksums(std::vector<file::Header>& headers) const {
         if (is_checksum_value(header)) header.value = key.conceal(header.value);
 }
 
-Checked<Target> new_target(const Call& call) {
+Checked<Target> new_target(const S3Call& call) {
     edge::Encryption encryption = edge::default_encryption(call.settings);
     if (TRY(s3::asks_for_master_key(call.request))) encryption.kind = SseKind::Master;
     encryption.customer_key = TRY(customer_key_of(call, s3::kCustomerPrefix));
@@ -42,7 +42,7 @@ Checked<Target> new_target(const Call& call) {
     return Target{encryption, TRY(checked(edge::DataKey::make(call.files, encryption)))};
 }
 
-Checked<Target> target_of(const Call& call, const file::Multipart& upload) {
+Checked<Target> target_of(const S3Call& call, const file::Multipart& upload) {
     const bool wants_master_key = TRY(s3::asks_for_master_key(call.request));
     const std::string customer_key = TRY(customer_key_of(call, s3::kCustomerPrefix));
     const auto key = TRY(checked(edge::DataKey::unwrap(call.files, upload.headers, customer_key)));
@@ -51,7 +51,8 @@ Checked<Target> target_of(const Call& call, const file::Multipart& upload) {
     return Target{{key.kind(), customer_key}, key};
 }
 
-Checked<edge::Encryption> unlock(const Call& call, file::Object& object, std::string_view prefix) {
+Checked<edge::Encryption> unlock(const S3Call& call, file::Object& object,
+                                 std::string_view prefix) {
     const bool is_read = call.request.method == "GET" || call.request.method == "HEAD";
     if (is_read && !call.request.header(s3::kSseHeader).value_or("").empty())
         return s3::invalid("x-amz-server-side-encryption is not valid in a read");
@@ -69,7 +70,7 @@ Checked<edge::Encryption> unlock(const Call& call, file::Object& object, std::st
     return found;
 }
 
-Checked<Target> unlock(const Call& call, file::Parts& found, bool needs_checksums) {
+Checked<Target> unlock(const S3Call& call, file::PartListing& found, bool needs_checksums) {
     const SseKind kind = edge::encryption_of(found.upload.headers);
     const auto has_checksum = [](const file::Part& part) { return !part.checksum.empty(); };
     const bool has_key = !TRY(customer_key_of(call, s3::kCustomerPrefix)).empty();
@@ -92,7 +93,7 @@ void confirm(const edge::Encryption& encryption, http::Pairs& fields) {
         fields.push_back(std::move(field));
 }
 
-Served put_bucket_encryption(Call& call) {
+Served put_bucket_encryption(S3Call& call) {
     CO_TRY(call.permit(Action::PutEncryptionConfiguration, call.path(), true));
     const std::string text = CO_TRY(co_await call.read_document());
     const s3::EncryptionRule rule = CO_TRY(s3::read_encryption_rule(text));
@@ -105,7 +106,7 @@ Served put_bucket_encryption(Call& call) {
     co_return call.respond(200);
 }
 
-Served get_bucket_encryption(Call& call) {
+Served get_bucket_encryption(S3Call& call) {
     CO_TRY(call.permit(Action::GetEncryptionConfiguration, call.path(), true));
     CO_TRY(call.expect_bucket());
     const std::string_view stored = call.settings.text_of(file::Document::Kind::Encryption);
@@ -120,7 +121,7 @@ Served get_bucket_encryption(Call& call) {
                                .flag("BucketKeyEnabled", stored == kSseDefaultWithBucketKey));
 }
 
-Served delete_bucket_encryption(Call& call) {
+Served delete_bucket_encryption(S3Call& call) {
     CO_TRY(call.permit(Action::PutEncryptionConfiguration, call.path(), true));
     CO_TRY(call.expect_bucket());
     const file::SetDocument change{call.request.name.bucket, {file::Document::Kind::Encryption}};

@@ -18,18 +18,18 @@ struct Target {
     void conceal_checksums(std::vector<file::Header>& headers) const;
 };
 // Draws a key for a new object or upload, as the request or else its bucket demands.
-Checked<Target> new_target(const Call& call);
+Checked<Target> new_target(const S3Call& call);
 // Returns the key of a multipart upload. The request must have the upload's SSE-C key, if any.
-Checked<Target> target_of(const Call& call, const file::Multipart& upload);
+Checked<Target> target_of(const S3Call& call, const file::Multipart& upload);
 
 // Checks the SSE-C key of a request that reads the object, and decrypts the object's checksums.
 // `prefix` is s3::kSourceCustomerPrefix for the source of a copy. Only a Download needs the master
 // key, so a node without that key can still describe the object.
-Checked<edge::Encryption> unlock(const Call& call, file::Object& object,
+Checked<edge::Encryption> unlock(const S3Call& call, file::Object& object,
                                  std::string_view prefix = s3::kCustomerPrefix);
 // Does the same for the parts of an upload. If `needs_checksums` is false, a request may come
 // without the SSE-C key. The parts then lose their checksums, and the result lacks the data key.
-Checked<Target> unlock(const Call& call, file::Parts& found, bool needs_checksums);
+Checked<Target> unlock(const S3Call& call, file::PartListing& found, bool needs_checksums);
 
 // Appends the response headers that name the encryption.
 void confirm(const edge::Encryption& encryption, http::Pairs& fields);

@@ -26,10 +26,10 @@ file::LegalHold stored_hold(bool is_on) {
     return is_on ? file::LegalHold::On : file::LegalHold::Off;
 }
 
-int64_t wall_ms_of(const Call& call) { return call.files.shard().clock().wall().millis(); }
+int64_t wall_ms_of(const S3Call& call) { return call.files.shard().clock().wall().millis(); }
 
 // Returns the lock of the version that the request names. The call must outlive the task.
-port::Task<Checked<file::Lock>> find_lock(Call& call, Action action) {
+port::Task<Checked<file::Lock>> find_lock(S3Call& call, Action action) {
     const Checked<file::Object> found = co_await find_version(call, action, action);
     if (!found && found.error().status != 404) co_return std::unexpected(found.error());
     const file::FindBucket question{call.request.name.bucket};
@@ -46,13 +46,13 @@ std::unexpected<s3::Fault> version_lacks(const std::string& what) {
 
 }  // namespace
 
-Checked<file::Lock> lock_of(const Call& call) {
+Checked<file::Lock> lock_of(const S3Call& call) {
     file::Lock lock{stored_retention(TRY(s3::retention_in(call.request, wall_ms_of(call))))};
     if (const auto is_on = TRY(s3::legal_hold_in(call.request))) lock.hold = stored_hold(*is_on);
     return lock;
 }
 
-void add_lock_fields(const Call& call, const file::Lock& lock, http::Pairs& fields) {
+void add_lock_fields(const S3Call& call, const file::Lock& lock, http::Pairs& fields) {
     const auto [mode, until_ms] = lock.retention;
     if (mode != file::RetentionMode::None && call.allows(Action::GetObjectRetention, call.path())) {
         fields.emplace_back("x-amz-object-lock-mode", mode_text(mode));
@@ -62,7 +62,7 @@ void add_lock_fields(const Call& call, const file::Lock& lock, http::Pairs& fiel
         fields.emplace_back("x-amz-object-lock-legal-hold", hold_text(lock.hold));
 }
 
-Served get_lock_configuration(Call& call) {
+Served get_lock_configuration(S3Call& call) {
     CO_TRY(call.permit(Action::GetBucketObjectLockConfiguration, call.path(), true));
     const file::FindBucket question{call.request.name.bucket};
     const file::FoundBucket bucket = CO_TRY(checked(co_await call.files.ask(question)));
@@ -79,7 +79,7 @@ Served get_lock_configuration(Call& call) {
     co_return call.respond(result);
 }
 
-Served put_lock_configuration(Call& call) {
+Served put_lock_configuration(S3Call& call) {
     CO_TRY(call.permit(Action::PutBucketObjectLockConfiguration, call.path(), true));
     const std::string text = CO_TRY(co_await call.read_document());
     const s3::LockRule rule = CO_TRY(s3::read_lock_configuration(text, file::kRetentionYearsMax));
@@ -90,7 +90,7 @@ Served put_lock_configuration(Call& call) {
     co_return call.respond(200);
 }
 
-Served get_object_retention(Call& call) {
+Served get_object_retention(S3Call& call) {
     const file::Lock lock = CO_TRY(co_await find_lock(call, Action::GetObjectRetention));
     if (lock.retention.mode == file::RetentionMode::None) co_return version_lacks("retention");
     co_return call.respond(
@@ -99,7 +99,7 @@ Served get_object_retention(Call& call) {
             .text("RetainUntilDate", s3::exact_date_of(lock.retention.until_ms)));
 }
 
-Served put_object_retention(Call& call) {
+Served put_object_retention(S3Call& call) {
     constexpr Action kAction = Action::PutObjectRetention;
     file::Amend change = CO_TRY(co_await permit_change(call, kAction, kAction));
     const std::string text = CO_TRY(co_await call.read_document());
@@ -109,13 +109,13 @@ Served put_object_retention(Call& call) {
     co_return call.respond(200);
 }
 
-Served get_legal_hold(Call& call) {
+Served get_legal_hold(S3Call& call) {
     const file::Lock lock = CO_TRY(co_await find_lock(call, Action::GetObjectLegalHold));
     if (lock.hold == file::LegalHold::None) co_return version_lacks("legal hold");
     co_return call.respond(s3::Document("LegalHold").text("Status", hold_text(lock.hold)));
 }
 
-Served put_legal_hold(Call& call) {
+Served put_legal_hold(S3Call& call) {
     constexpr Action kAction = Action::PutObjectLegalHold;
     file::Amend change = CO_TRY(co_await permit_change(call, kAction, kAction));
     const std::string text = CO_TRY(co_await call.read_document());

@@ -15,7 +15,7 @@ namespace {
 bool is_crc(s3::Algorithm algorithm) { return algorithm < s3::Algorithm::Sha1; }
 
 // Returns the request's upload ID, after checking the user's right to the action.
-Checked<uint64_t> upload_id_of(Call& call, Action action = Action::PutObject) {
+Checked<uint64_t> upload_id_of(S3Call& call, Action action = Action::PutObject) {
     TRY(call.permit(action, call.path()));
     const auto id = http::number_of(call.request.text("uploadId"));
     if (id && *id > 0 && *id <= INT64_MAX) return *id;
@@ -41,14 +41,14 @@ struct NewPart {
 };
 
 // The call must outlive the task.
-port::Task<Checked<NewPart>> prepare_part(Call& call) {
+port::Task<Checked<NewPart>> prepare_part(S3Call& call) {
     const uint64_t id = CO_TRY(upload_id_of(call));
     CO_TRY(call.expect_room());
     const uint64_t number = CO_TRY(call.request.number("partNumber", 0));
     if (number < 1 || number > s3::kPartsMax)
         co_return s3::invalid("partNumber must be from 1 to 10000 (s3-parts-max)");
     const file::ListParts question{.path = call.path(), .id = id, .count = 1};
-    const file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
+    const file::PartListing found = CO_TRY(checked(co_await call.files.ask(question)));
     Target target = CO_TRY(target_of(call, found.upload));
     co_return NewPart{{call.path(), id, {.number = static_cast<uint32_t>(number)}},
                       algorithm_of(found.upload),
@@ -174,7 +174,7 @@ Checked<> add_kept_condition(file::Condition& condition, const Headers& headers)
     return {};
 }
 
-Checked<> respond_completed(Call& call, const file::Written& entry,
+Checked<> respond_completed(S3Call& call, const file::Written& entry,
                             const std::optional<s3::Checksum>& checksum,
                             const edge::Encryption& encryption) {
     announce_new_version(call, entry);
@@ -193,7 +193,7 @@ Checked<> respond_completed(Call& call, const file::Written& entry,
 
 // Handles a completion of an upload that has already ended. A client's retry succeeds if it
 // describes the object that the upload created. The references must outlive the task.
-Served repeat_completion(Call& call, const file::CompleteMultipart& completion) {
+Served repeat_completion(S3Call& call, const file::CompleteMultipart& completion) {
     const file::Stat question{completion.path};
     auto found = co_await call.files.ask(question);
     if (found ? found->entry.version != completion.id || found->entry.etag != completion.etag
@@ -212,7 +212,7 @@ Served repeat_completion(Call& call, const file::CompleteMultipart& completion) 
 
 }  // namespace
 
-Served create_upload(Call& call) {
+Served create_upload(S3Call& call) {
     CO_TRY(call.permit(Action::PutObject, call.path()));
     CO_TRY(call.expect_room());
     file::BeginMultipart question{call.path(), headers_to_store(call.request), call.user_name()};
@@ -244,7 +244,7 @@ Served create_upload(Call& call) {
                            std::move(fields));
 }
 
-Served upload_part(Call& call) {
+Served upload_part(S3Call& call) {
     NewPart part = CO_TRY(co_await prepare_part(call));
     s3::Payload payload = CO_TRY(call.payload({.computes = part.algorithm}));
     edge::Upload upload(call.files, part.target.key, call.application());
@@ -261,7 +261,7 @@ Served upload_part(Call& call) {
     co_return call.respond(200, fields);
 }
 
-Served upload_part_copy(Call& call) {
+Served upload_part_copy(S3Call& call) {
     NewPart part = CO_TRY(co_await prepare_part(call));
     const Source source = CO_TRY(co_await find_source(call));
     const s3::Range range = CO_TRY(copied_range(call.request, source.object.entry.bytes));
@@ -278,7 +278,7 @@ Served upload_part_copy(Call& call) {
                            std::move(fields));
 }
 
-Served complete_upload(Call& call) {
+Served complete_upload(S3Call& call) {
     file::CompleteMultipart question{.path = call.path(), .part_bytes_least = kS3PartBytesMin};
     question.id = CO_TRY(upload_id_of(call));
     question.condition = CO_TRY(condition_of(call));
@@ -292,7 +292,7 @@ Served complete_upload(Call& call) {
     auto listed = co_await call.files.ask(listing);
     if (!listed && listed.error().why == file::Refusal::NoMultipart)
         co_return co_await repeat_completion(call, question);
-    file::Parts stored = CO_TRY(checked(std::move(listed)));
+    file::PartListing stored = CO_TRY(checked(std::move(listed)));
     const bool needs_checksums = asks_for_checksums(call.request, stored.upload, chosen);
     const Target target = CO_TRY(unlock(call, stored, needs_checksums));
     const auto parts = CO_TRY(chosen_parts(chosen, stored.parts));
@@ -306,13 +306,13 @@ Served complete_upload(Call& call) {
     co_return respond_completed(call, entry, checksum, target.encryption);
 }
 
-Served abort_upload(Call& call) {
+Served abort_upload(S3Call& call) {
     const uint64_t id = CO_TRY(upload_id_of(call, Action::AbortMultipartUpload));
     CO_TRY(checked(co_await call.files.ask(file::AbortMultipart{call.path(), id})));
     co_return call.respond(204);
 }
 
-Served list_parts(Call& call) {
+Served list_parts(S3Call& call) {
     const uint64_t id = CO_TRY(upload_id_of(call, Action::ListMultipartUploadParts));
     const uint64_t marker = CO_TRY(call.request.number("part-number-marker", 0));
     const uint64_t asked = CO_TRY(call.request.number("max-parts", file::kListedMax));
@@ -320,7 +320,7 @@ Served list_parts(Call& call) {
     const file::ListParts question{call.path(), id,
                                    static_cast<uint32_t>(std::min<uint64_t>(marker, s3::kPartsMax)),
                                    std::max<uint64_t>(count, 1)};
-    file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
+    file::PartListing found = CO_TRY(checked(co_await call.files.ask(question)));
     CO_TRY(unlock(call, found, algorithm_of(found.upload).has_value()));
     const std::string owner =
         edge::object_acl(call.settings, question.path.bucket, found.acl).owner;

@@ -45,7 +45,7 @@ Checked<file::EventRule> stored_event_rule(const s3::Notification& given) {
 }
 
 // Events reveal what the listings show. MinIO's form also has the metadata of objects.
-Checked<> permit_event_rule(Call& call, const file::EventRule& rule) {
+Checked<> permit_event_rule(S3Call& call, const file::EventRule& rule) {
     const file::Path keys{call.request.name.bucket, rule.prefix};
     TRY(call.permit(Action::ListBucket, keys, true));
     TRY(call.permit(Action::ListBucketVersions, keys, true));
@@ -54,7 +54,7 @@ Checked<> permit_event_rule(Call& call, const file::EventRule& rule) {
 }
 
 // The references must outlive the task.
-Served expect_targets(Call& call, const std::vector<file::EventRule>& rules) {
+Served expect_targets(S3Call& call, const std::vector<file::EventRule>& rules) {
     if (http::is_named(call.request.header("x-amz-skip-destination-validation").value_or(""),
                        "true"))
         co_return Checked<>();
@@ -70,7 +70,7 @@ Served expect_targets(Call& call, const std::vector<file::EventRule>& rules) {
 
 }  // namespace
 
-Served get_bucket_notification(Call& call) {
+Served get_bucket_notification(S3Call& call) {
     CO_TRY(call.permit(Action::GetBucketNotification, call.path(), true));
     CO_TRY(call.expect_bucket());
     file::EventRules stored;
@@ -84,7 +84,7 @@ Served get_bucket_notification(Call& call) {
     co_return call.respond(document);
 }
 
-Served put_bucket_notification(Call& call) {
+Served put_bucket_notification(S3Call& call) {
     CO_TRY(call.permit(Action::PutBucketNotification, call.path(), true));
     CO_TRY(call.expect_bucket());
     const std::string text = CO_TRY(co_await call.read_document());

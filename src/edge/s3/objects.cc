@@ -12,7 +12,7 @@ namespace {
 
 // Reads the first piece before it sends the head, so that an early failure gets an error status.
 // The references must outlive the task.
-Served send_content(Call& call, edge::Download& download, int status, http::Pairs fields) {
+Served send_content(S3Call& call, edge::Download& download, int status, http::Pairs fields) {
     const uint64_t length = download.left();
     Bytes piece = CO_TRY(checked(co_await download.read()));
     call.exchange.begin(status, fields, length);
@@ -31,7 +31,7 @@ struct Copied {
 
 // Copies an object without moving its bytes. An encrypted copy keeps the data key of its source,
 // and wraps it with the target's key. The references must outlive the task.
-port::Task<Checked<Copied>> share_chunks(Call& call, const Source& source, Target target,
+port::Task<Checked<Copied>> share_chunks(S3Call& call, const Source& source, Target target,
                                          file::Commit commit) {
     target.key = CO_TRY(checked(edge::DataKey::unwrap(call.files, source.object.manifest.headers,
                                                       source.encryption.customer_key)));
@@ -52,7 +52,7 @@ port::Task<Checked<Copied>> share_chunks(Call& call, const Source& source, Targe
 }
 
 // Copies an object through the gateway, into one part. The references must outlive the task.
-port::Task<Checked<Copied>> rewrite(Call& call, const Source& source, Target target,
+port::Task<Checked<Copied>> rewrite(S3Call& call, const Source& source, Target target,
                                     file::Commit commit) {
     auto algorithm = CO_TRY(algorithm_in(call.request));
     if (!algorithm) algorithm = s3::checksum_named(file::traits_of(commit.headers).checksum);
@@ -74,7 +74,7 @@ port::Task<Checked<Copied>> rewrite(Call& call, const Source& source, Target tar
 }
 
 // A copy needs other bytes for another kind of encryption, and reads them for another checksum.
-Checked<bool> can_share_chunks(const Call& call, const Source& source, const Target& target) {
+Checked<bool> can_share_chunks(const S3Call& call, const Source& source, const Target& target) {
     const auto algorithm = TRY(algorithm_in(call.request));
     const auto checksum = object_checksum(source.object.manifest.headers);
     return source.encryption.kind == target.encryption.kind &&
@@ -82,7 +82,7 @@ Checked<bool> can_share_chunks(const Call& call, const Source& source, const Tar
 }
 
 // As S3 does, refuses a copy of an object onto itself that asks for no change.
-Checked<> check_purpose(const Call& call, const Source& source, const Target& target) {
+Checked<> check_purpose(const S3Call& call, const Source& source, const Target& target) {
     const s3::Request& request = call.request;
     if (source.path != call.path() || source.version_id != file::kLatest) return {};
     if (target.key || source.encryption.kind != target.encryption.kind) return {};
@@ -97,7 +97,7 @@ Checked<> check_purpose(const Call& call, const Source& source, const Target& ta
 }
 
 // A copy takes no lock and no ACL from its source.
-Checked<file::Attributes> attributes_of_copy(Call& call, const file::Object& source) {
+Checked<file::Attributes> attributes_of_copy(S3Call& call, const file::Object& source) {
     const auto directive = call.request.header("x-amz-tagging-directive").value_or("COPY");
     if (directive != "COPY" && directive != "REPLACE")
         return s3::invalid("x-amz-tagging-directive must be COPY or REPLACE");
@@ -114,7 +114,7 @@ Checked<file::Attributes> attributes_of_copy(Call& call, const file::Object& sou
 
 }  // namespace
 
-Served put_object(Call& call) {
+Served put_object(S3Call& call) {
     CO_TRY(call.permit(Action::PutObject, call.path()));
     CO_TRY(call.expect_room());
     file::Commit commit{.path = call.path(), .headers = headers_to_store(call.request)};
@@ -144,7 +144,7 @@ Served put_object(Call& call) {
     co_return call.respond(200, fields);
 }
 
-Served copy_object(Call& call) {
+Served copy_object(S3Call& call) {
     CO_TRY(call.permit(Action::PutObject, call.path()));
     CO_TRY(call.expect_room());
     const std::string_view directive =
@@ -177,7 +177,7 @@ Served copy_object(Call& call) {
     co_return call.respond(result, std::move(fields));
 }
 
-Served get_object(Call& call) {
+Served get_object(S3Call& call) {
     const s3::Request& request = call.request;
     file::Object object =
         CO_TRY(co_await find_version(call, Action::GetObject, Action::GetObjectVersion));
@@ -201,9 +201,9 @@ Served get_object(Call& call) {
     co_return Checked<>();
 }
 
-Served head_object(Call& call) { return get_object(call); }
+Served head_object(S3Call& call) { return get_object(call); }
 
-Served get_object_attributes(Call& call) {
+Served get_object_attributes(S3Call& call) {
     file::Object object = CO_TRY(co_await find_version(call, Action::GetObjectAttributes,
                                                        Action::GetObjectVersionAttributes));
     // As in S3, the caller also needs the right to read the object.

@@ -6,7 +6,7 @@
 
 namespace asterias::edge_s3 {
 
-#define OPERATION(id, handler, ...) Served handler(Call& call);
+#define OPERATION(id, handler, ...) Served handler(S3Call& call);
 #include "proto/s3/operations.def"
 
 }  // namespace asterias::edge_s3

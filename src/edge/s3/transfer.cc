@@ -109,7 +109,7 @@ Checked<std::optional<s3::Algorithm>> algorithm_in(const s3::Request& request) {
     return algorithm;
 }
 
-Checked<file::Condition> condition_of(const Call& call) {
+Checked<file::Condition> condition_of(const S3Call& call) {
     const s3::Request& request = call.request;
     if (request.header("if-unmodified-since"))
         return s3::unsupported("If-Unmodified-Since for a change; use If-Match");
@@ -131,7 +131,7 @@ Checked<file::Condition> condition_of(const Call& call) {
     return condition;
 }
 
-port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& payload,
+port::Task<Checked<s3::Payload::Summary>> receive(S3Call& call, s3::Payload& payload,
                                                   edge::Upload& upload) {
     // Without a length, the body would count as empty, and so would the object.
     if (call.request.length && !call.request.header("content-length"))
@@ -144,7 +144,7 @@ port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& paylo
     }
 }
 
-port::Task<Checked<Source>> find_source(Call& call) {
+port::Task<Checked<Source>> find_source(S3Call& call) {
     const s3::Name name = CO_TRY(s3::copy_source_of(call.request));
     Source source{{name.bucket, name.key}};
     const auto version = s3::copy_source_version_of(call.request);
@@ -166,7 +166,8 @@ port::Task<Checked<Source>> find_source(Call& call) {
     co_return source;
 }
 
-port::Task<Checked<s3::Payload::Summary>> pass_on(Call& call, const Source& source, s3::Range range,
+port::Task<Checked<s3::Payload::Summary>> pass_on(S3Call& call, const Source& source,
+                                                  s3::Range range,
                                                   std::optional<s3::Algorithm> algorithm,
                                                   edge::Upload& upload) {
     edge::Download download(call.files, source.object, {range.offset, range.length},

@@ -27,10 +27,10 @@ Headers checksum_headers(const Headers& stored);
 Checked<std::optional<s3::Algorithm>> algorithm_in(const s3::Request& request);
 
 // Parses If-Match and If-None-Match of a request that creates an object.
-Checked<file::Condition> condition_of(const Call& call);
+Checked<file::Condition> condition_of(const S3Call& call);
 
 // Writes the request body into the upload, and verifies the body.
-port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& payload,
+port::Task<Checked<s3::Payload::Summary>> receive(S3Call& call, s3::Payload& payload,
                                                   edge::Upload& upload);
 
 struct Source {
@@ -41,9 +41,10 @@ struct Source {
 };
 // Finds the object that x-amz-copy-source names, and checks the read right, the SSE-C key and the
 // preconditions.
-port::Task<Checked<Source>> find_source(Call& call);
+port::Task<Checked<Source>> find_source(S3Call& call);
 // Writes a range of the source into the upload, and computes its MD5 hash and its checksum.
-port::Task<Checked<s3::Payload::Summary>> pass_on(Call& call, const Source& source, s3::Range range,
+port::Task<Checked<s3::Payload::Summary>> pass_on(S3Call& call, const Source& source,
+                                                  s3::Range range,
                                                   std::optional<s3::Algorithm> algorithm,
                                                   edge::Upload& upload);
 

@@ -13,7 +13,7 @@ std::unexpected<s3::Fault> refused_with(file::Refusal why) {
 }
 
 // Checks the right to one deletion, and translates it.
-Checked<file::Deletion> deletion_of(Call& call, const s3::Deletion::Object& object) {
+Checked<file::Deletion> deletion_of(S3Call& call, const s3::Deletion::Object& object) {
     const file::Path path{call.request.name.bucket, object.key};
     const file::VersionId id = TRY(version_id_in(call, object.version_id));
     TRY(call.permit_version(object.version_id ? Action::DeleteObjectVersion : Action::DeleteObject,
@@ -30,7 +30,7 @@ Checked<file::Deletion> deletion_of(Call& call, const s3::Deletion::Object& obje
 
 // Before the upgrade no bucket has versions, so the earlier call serves, with its one condition.
 // The call must outlive the task.
-port::Task<Checked<std::vector<file::Deleted>>> run_deletions(Call& call, file::Delete question) {
+port::Task<Checked<std::vector<file::Deleted>>> run_deletions(S3Call& call, file::Delete question) {
     if (call.files.is_upgraded()) {
         auto results = CO_TRY(checked(co_await call.files.ask(question, call.premise())));
         co_return std::move(results.items);
@@ -65,12 +65,12 @@ Checked<file::Deleted> unless_refused(const file::Deleted& result) {
 
 }  // namespace
 
-Checked<> expect_upgraded(const Call& call, bool is_needed) {
+Checked<> expect_upgraded(const S3Call& call, bool is_needed) {
     if (is_needed && !call.files.is_upgraded()) return refused_with(file::Refusal::NotFinalized);
     return {};
 }
 
-Checked<file::VersionId> version_id_in(const Call& call, std::optional<std::string_view> text) {
+Checked<file::VersionId> version_id_in(const S3Call& call, std::optional<std::string_view> text) {
     if (!text) return file::kLatest;
     const auto id = file::version_in(*text);
     if (!id) return s3::invalid("Invalid version id specified");
@@ -78,13 +78,13 @@ Checked<file::VersionId> version_id_in(const Call& call, std::optional<std::stri
     return *id;
 }
 
-Checked<NamedVersion> named_version(const Call& call, Action of_latest, Action of_named) {
+Checked<NamedVersion> named_version(const S3Call& call, Action of_latest, Action of_named) {
     const auto text = call.request.parameter("versionId");
     return NamedVersion{text ? of_named : of_latest, {call.path(), TRY(version_id_in(call, text))}};
 }
 
 // Only a policy can ask for the tags of the object, so other buckets need no read.
-port::Task<Checked<file::Amend>> permit_change(Call& call, Action of_latest, Action of_named) {
+port::Task<Checked<file::Amend>> permit_change(S3Call& call, Action of_latest, Action of_named) {
     const NamedVersion chosen = CO_TRY(named_version(call, of_latest, of_named));
     file::Amend change{.path = call.path(), .version_id = chosen.stat.version_id};
     if (call.settings.text_of(file::Document::Kind::Policy).empty()) {
@@ -97,22 +97,22 @@ port::Task<Checked<file::Amend>> permit_change(Call& call, Action of_latest, Act
 }
 
 // As in MinIO, the header without the right is no error, so that unlocked versions are deleted.
-bool bypasses_governance(const Call& call, const file::Path& path) {
+bool bypasses_governance(const S3Call& call, const file::Path& path) {
     const auto header = call.request.header("x-amz-bypass-governance-retention");
     return header && http::is_named(*header, "true") &&
            call.allows(Action::BypassGovernanceRetention, path);
 }
 
-void announce_version(Call& call, file::VersionId id, bool is_marker) {
+void announce_version(S3Call& call, file::VersionId id, bool is_marker) {
     if (id != file::kLatest) call.exchange.add_field("x-amz-version-id", file::version_text(id));
     if (is_marker) call.exchange.add_field("x-amz-delete-marker", "true");
 }
 
-void announce_new_version(Call& call, const file::Written& written) {
+void announce_new_version(S3Call& call, const file::Written& written) {
     if (written.version_id != file::kNullVersion) announce_version(call, written.version_id);
 }
 
-port::Task<Checked<file::Object>> find_version(Call& call, Action of_latest, Action of_named) {
+port::Task<Checked<file::Object>> find_version(S3Call& call, Action of_latest, Action of_named) {
     const NamedVersion chosen = CO_TRY(named_version(call, of_latest, of_named));
     const bool with_parts =
         call.request.parameter("partNumber") || call.request.parameter("attributes");
@@ -129,7 +129,7 @@ port::Task<Checked<file::Object>> find_version(Call& call, Action of_latest, Act
     co_return refused_with(file::Refusal::IsMarker);
 }
 
-Served amend_version(Call& call, file::Amend change) {
+Served amend_version(S3Call& call, file::Amend change) {
     auto changed = co_await call.files.ask(change);
     if (!changed && changed.error().why == file::Refusal::Changed)
         co_return s3::fault(503, "SlowDown", "the object was replaced meanwhile; try again");
@@ -138,7 +138,7 @@ Served amend_version(Call& call, file::Amend change) {
     co_return Checked<>();
 }
 
-Checked<file::Attributes> attributes_of(Call& call) {
+Checked<file::Attributes> attributes_of(S3Call& call) {
     const file::Path path = call.path();
     file::Attributes attributes{.tags = TRY(tags_of(call.request))};
     attributes.lock = TRY(lock_of(call));
@@ -152,14 +152,14 @@ Checked<file::Attributes> attributes_of(Call& call) {
     return attributes;
 }
 
-void add_attribute_fields(const Call& call, const file::Attributes& attributes,
+void add_attribute_fields(const S3Call& call, const file::Attributes& attributes,
                           http::Pairs& fields) {
     if (!attributes.tags.empty() && call.allows(Action::GetObjectTagging, call.path()))
         fields.emplace_back("x-amz-tagging-count", std::to_string(attributes.tags.size()));
     add_lock_fields(call, attributes.lock, fields);
 }
 
-Served put_bucket_versioning(Call& call) {
+Served put_bucket_versioning(S3Call& call) {
     CO_TRY(call.permit(Action::PutBucketVersioning, call.path(), true));
     const std::string text = CO_TRY(co_await call.read_document());
     const file::SetVersioning change{call.request.name.bucket, CO_TRY(s3::read_versioning(text))};
@@ -167,7 +167,7 @@ Served put_bucket_versioning(Call& call) {
     co_return call.respond(200);
 }
 
-Served delete_object(Call& call) {
+Served delete_object(S3Call& call) {
     const s3::Deletion::Object object = CO_TRY(s3::deletion_in(call.request));
     file::Delete question{call.request.name.bucket};
     question.deletions.push_back(CO_TRY(deletion_of(call, object)));
@@ -177,7 +177,7 @@ Served delete_object(Call& call) {
     co_return call.respond(204);
 }
 
-Served delete_objects(Call& call) {
+Served delete_objects(S3Call& call) {
     if (!call.allows(Action::DeleteObject) && !call.allows(Action::DeleteObjectVersion))
         co_return call.permit(Action::DeleteObject, call.path(), true);
     CO_TRY(call.expect_bucket());

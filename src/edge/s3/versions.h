@@ -8,43 +8,43 @@
 namespace asterias::edge_s3 {
 
 // Fails if `is_needed` and the cluster is not yet at kv::Level::Packs.
-Checked<> expect_upgraded(const Call& call, bool is_needed = true);
+Checked<> expect_upgraded(const S3Call& call, bool is_needed = true);
 
 // Parses a version ID. Without a text, returns file::kLatest.
-Checked<file::VersionId> version_id_in(const Call& call, std::optional<std::string_view> text);
+Checked<file::VersionId> version_id_in(const S3Call& call, std::optional<std::string_view> text);
 // The version that a request names, and the action that it needs for that version.
 struct NamedVersion {
     Action action;
     file::Stat stat;
 };
 // The action is `of_named` if the request has a version ID, and otherwise `of_latest`.
-Checked<NamedVersion> named_version(const Call& call, Action of_latest, Action of_named);
+Checked<NamedVersion> named_version(const S3Call& call, Action of_latest, Action of_named);
 // Checks the right to change the selected version, and returns a change that is still empty.
-port::Task<Checked<file::Amend>> permit_change(Call& call, Action of_latest, Action of_named);
+port::Task<Checked<file::Amend>> permit_change(S3Call& call, Action of_latest, Action of_named);
 // Returns true if the request asks to bypass a retention of the mode GOVERNANCE, and may do so.
-bool bypasses_governance(const Call& call, const file::Path& path);
+bool bypasses_governance(const S3Call& call, const file::Path& path);
 
 // Adds x-amz-version-id and x-amz-delete-marker to the response, whatever its status will be.
-void announce_version(Call& call, file::VersionId id, bool is_marker = false);
+void announce_version(S3Call& call, file::VersionId id, bool is_marker = false);
 // As in S3, the answer to a write names the new version only if versioning is enabled.
-void announce_new_version(Call& call, const file::Written& written);
+void announce_new_version(S3Call& call, const file::Written& written);
 // Reads the selected version, checks the right to it, and announces it. A marker is an error.
-port::Task<Checked<file::Object>> find_version(Call& call, Action of_latest, Action of_named);
+port::Task<Checked<file::Object>> find_version(S3Call& call, Action of_latest, Action of_named);
 // Sends a change of a version of the request's object, and announces that version.
-Served amend_version(Call& call, file::Amend change);
+Served amend_version(S3Call& call, file::Amend change);
 
 // Returns the attributes of a new object from the request's headers, and checks the rights to
 // set them. PUT, copy, multipart uploads and forms all use it.
-Checked<file::Attributes> attributes_of(Call& call);
+Checked<file::Attributes> attributes_of(S3Call& call);
 // Adds the headers about tags and locks that the user may see.
-void add_attribute_fields(const Call& call, const file::Attributes& attributes,
+void add_attribute_fields(const S3Call& call, const file::Attributes& attributes,
                           http::Pairs& fields);
 
 // These parse their part of the attributes.
 Checked<file::Tags> tags_of(const s3::Request& request);
-Checked<file::Lock> lock_of(const Call& call);
-void add_lock_fields(const Call& call, const file::Lock& lock, http::Pairs& fields);
+Checked<file::Lock> lock_of(const S3Call& call);
+void add_lock_fields(const S3Call& call, const file::Lock& lock, http::Pairs& fields);
 // Replaces the tags of the request's bucket.
-Served store_bucket_tags(Call& call, http::Pairs tags);
+Served store_bucket_tags(S3Call& call, http::Pairs tags);
 
 }  // namespace asterias::edge_s3

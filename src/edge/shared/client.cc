@@ -16,7 +16,7 @@
 namespace asterias::edge {
 namespace {
 
-constexpr Duration kInfoPatience = seconds(1);
+constexpr Duration kInfoTimeout = seconds(1);
 
 constexpr std::string_view kTakesNoChoice =
     "ERR ASTERIAS.WITH works only for commands that name their keys";
@@ -261,7 +261,7 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_
     consistency.on_sent(tag, sent.is_write);
     const auto take_request = [&] {
         return execute::Request{std::move(command), std::move(demand),
-                                info ? std::min(most, kInfoPatience) : most, execute::StreamId(id)};
+                                info ? std::min(most, kInfoTimeout) : most, execute::StreamId(id)};
     };
     execute::Completion done = [owner = gateway.anchor.weak(), client = anchor.weak(),
                                 sent](execute::Outcome&& outcome) {

@@ -10,7 +10,7 @@
 namespace asterias::edge {
 
 // The notification key that a blocked command waits on. An event on that key wakes the command.
-struct Bell {
+struct NotificationKey {
     std::string key;
     uint64_t wait_ms = 0;  // 0 means no time limit
     // The keyspace that sends the event, unless it is that of the command. It may change meanwhile.
@@ -22,12 +22,14 @@ public:
     virtual ~Feature() = default;
 
     // Starts a command outside a transaction, with one call of Client::refuse(), send() or begin().
-    // By default, the command goes to the store, and waits as bell_of() describes.
+    // By default, the command goes to the store, and waits as notification_key_of() describes.
     virtual void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
                        Show show);
     // Returns the notification key of a blocking command, or nothing if it does not ask to wait.
     // While the store answers nil, the command runs again after each event on that key.
-    virtual std::optional<Bell> bell_of(const kv::Command&) const { return std::nullopt; }
+    virtual std::optional<NotificationKey> notification_key_of(const kv::Command&) const {
+        return std::nullopt;
+    }
 
     // If intercepts() returns true, the request goes to intercept() instead of the store. The
     // gateway asks about each request that contains a call of a facet, and about all requests while

@@ -25,31 +25,32 @@ public:
     virtual std::vector<admin::Finding> findings() const { return {}; }
 };
 
-// A worker that sleeps until its facet sends a notification (a "bell") through the change feed.
-class BellWorker : public Worker, protected feed::Listener {
+// A worker that sleeps until its facet sends a notification through the change feed.
+class NotifiedWorker : public Worker, protected feed::Listener {
 public:
     void start() override {
         if (gateway_.about.feed)
-            bell_.emplace(*gateway_.about.feed, selection_, static_cast<feed::Listener&>(*this));
+            notification_feed_.emplace(*gateway_.about.feed, selection_,
+                                       static_cast<feed::Listener&>(*this));
     }
 
 protected:
-    BellWorker(Gateway& gateway, feed::Selection bell)
-        : gateway_(gateway), selection_(std::move(bell)) {}
-    BellWorker(Gateway& gateway, kv::Facet facet, std::string_view key)
-        : BellWorker(gateway,
-                     {.filter = {feed::Filter::Kind::Key, Bytes::copy(key)}, .facet = facet}) {}
+    NotifiedWorker(Gateway& gateway, feed::Selection notification_key)
+        : gateway_(gateway), selection_(std::move(notification_key)) {}
+    NotifiedWorker(Gateway& gateway, kv::Facet facet, std::string_view key)
+        : NotifiedWorker(gateway,
+                         {.filter = {feed::Filter::Kind::Key, Bytes::copy(key)}, .facet = facet}) {}
 
     // Runs for each event, and whenever an event may have been missed, as after an election.
-    virtual void on_bell() = 0;
-    void on_event(KeyspaceId, const feed::Event&) override { on_bell(); }
-    void on_open(KeyspaceId) override { on_bell(); }
+    virtual void on_notification() = 0;
+    void on_event(KeyspaceId, const feed::Event&) override { on_notification(); }
+    void on_open(KeyspaceId) override { on_notification(); }
     void on_moved() override { on_open({}); }
 
     // A worker must send nothing while this is false. Its command would create the keyspace, and so
     // undo an operator's drop.
-    bool has_keyspace() const { return bell_ && !bell_->parts().empty(); }
-    bool is_subscribed() const { return bell_ && bell_->is_open(); }
+    bool has_keyspace() const { return notification_feed_ && !notification_feed_->parts().empty(); }
+    bool is_subscribed() const { return notification_feed_ && notification_feed_->is_open(); }
     // Returns true if this node believes that it leads the keyspace. Two nodes may both believe so.
     bool leads() const {
         return gateway_.about.feed->leader_of(selection_.facet) == NodeId(gateway_.about.node);
@@ -59,7 +60,7 @@ protected:
 
 private:
     const feed::Selection selection_;
-    std::optional<feed::Subscription> bell_;
+    std::optional<feed::Subscription> notification_feed_;
 };
 
 }  // namespace asterias::edge

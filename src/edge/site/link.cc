@@ -49,7 +49,7 @@ public:
     HttpLink(port::Shard& shard, std::function<ClientCertificate()> own)
         : shard_(shard), own_(std::move(own)) {}
 
-    port::Task<Result<Bytes>> call(Call wanted) override;
+    port::Task<Result<Bytes>> call(SiteCall wanted) override;
     void interrupt() override;
     void close() override {
         is_closed_ = true;
@@ -60,7 +60,7 @@ public:
 private:
     using ExchangePtr = std::unique_ptr<Exchange>;
 
-    struct Running : Call {
+    struct Running : SiteCall {
         uint64_t interruptions = 0;  // before it began
     };
 
@@ -83,7 +83,7 @@ private:
     bool is_closed_ = false;
 };
 
-port::Task<Result<Bytes>> HttpLink::call(Call wanted) {
+port::Task<Result<Bytes>> HttpLink::call(SiteCall wanted) {
     const Running call{std::move(wanted), interruptions_};
     if (call.is_urgent) co_return co_await try_all(call);
     if (running_ < site::kConnectionsMax) {

@@ -32,7 +32,7 @@ private:
     void dismiss(uint64_t id);
     void read_servers();
 
-    Parts parts_;
+    SqlParts parts_;
     Upkeep upkeep_{parts_};
     std::unique_ptr<port::Listener> writes_, reads_;
     std::map<uint64_t, Session> sessions_;

@@ -9,7 +9,7 @@
 
 namespace asterias::edge_sql {
 
-struct Parts {
+struct SqlParts {
     edge::Context& gateway;
     const Options options;
     std::function<void(uint64_t session)> dismiss;  // destroys a session after this turn

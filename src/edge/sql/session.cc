@@ -19,7 +19,7 @@ bool may_reach(const edge::About& about, const names::Ip& address) {
 
 }  // namespace
 
-Session::Session(Parts& parts, uint64_t id, sql::Wish wish,
+Session::Session(SqlParts& parts, uint64_t id, sql::Wish wish,
                  std::unique_ptr<port::Connection> client)
     : parts_(parts),
       id_(id),

@@ -15,7 +15,7 @@ namespace asterias::edge_sql {
 
 class Session {
 public:
-    Session(Parts& parts, uint64_t id, sql::Wish wish, std::unique_ptr<port::Connection> client);
+    Session(SqlParts& parts, uint64_t id, sql::Wish wish, std::unique_ptr<port::Connection> client);
     ~Session();
 
     // The servers may have changed.
@@ -45,7 +45,7 @@ private:
     void refuse(const postgres::Refusal& refusal);
     void end();
 
-    Parts& parts_;
+    SqlParts& parts_;
     const uint64_t id_;
     const sql::Wish wish_;
     port::PeerIdentity peer_;  // is_encrypted: the client has asked PostgreSQL for TLS

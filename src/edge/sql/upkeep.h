@@ -9,7 +9,7 @@ namespace asterias::edge_sql {
 
 class Upkeep {
 public:
-    explicit Upkeep(Parts& parts) : parts_(parts) {}
+    explicit Upkeep(SqlParts& parts) : parts_(parts) {}
 
     // Call it after each change of the servers, and now and then while there are any.
     void run();
@@ -18,7 +18,7 @@ private:
     void show(const sql::Server& server, uint64_t backup_age_seconds);
     void compact();
 
-    Parts& parts_;
+    SqlParts& parts_;
     std::set<std::string> shown_;
     Instant compact_at_{};
     int64_t old_revision_ = 0;  // that etcd's store had one sql-etcd-history ago

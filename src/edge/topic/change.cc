@@ -103,7 +103,7 @@ void TopicChange::create(const std::string& feed_cursor) {
 
 // Returns the target offset of each partition. A cursor selects only the partitions that it lists.
 Result<TopicSteps::Cursor> TopicChange::targets_in(const Positions& positions) const {
-    const topic_commands::Place& place = request_.place;
+    const topic_commands::TopicPosition& place = request_.place;
     const bool trims = request_.command == resp::CommandId::TopicTrim;
     Cursor targets;
     for (const auto& [partition, at] : positions) {

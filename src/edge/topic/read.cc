@@ -61,8 +61,8 @@ private:
     bool takes_one() const override { return false; }
     void call() override { is_resting_ ? try_to_read() : void(is_called_ = true); }
 
-    bool add_bell(kv::Facet group);
-    bool add_bells(const topic::Topic& topic);
+    bool add_notification_key(kv::Facet group);
+    bool add_notification_keys(const topic::Topic& topic);
     void follow_new_groups();
     void try_to_read();
     void look_at_ends();
@@ -74,7 +74,7 @@ private:
     void answer();
 
     Gateway& node_;
-    std::vector<Awaited> bells_;
+    std::vector<Awaited> notification_keys_;
     uint64_t ticket_ = 0;  // the ticket from Waiters, while the read may block
     bool waits_ = false, is_resting_ = false, is_called_ = false, has_ended_ = false;
     int empty_tries_ = 0;
@@ -90,42 +90,42 @@ TopicRead::TopicRead(Client& client, topic_commands::Request request, size_t byt
     if (!request_.wait_ms) return;
     client.wait = this;
     for (size_t group = 0; group < kv::kBulkGroupsLeast; ++group)
-        add_bell(topic::log_group(group));
-    if (const TopicPtr known = topics_.cached(request_.name)) add_bells(*known);
+        add_notification_key(topic::log_group(group));
+    if (const TopicPtr known = topics_.cached(request_.name)) add_notification_keys(*known);
 }
 
-// Returns false if bells_ has this group already.
-bool TopicRead::add_bell(kv::Facet group) {
-    if (std::ranges::count(bells_, group, &Awaited::facet) > 0) return false;
-    bells_.push_back({.database = kv::kBellDatabase,
-                      .type = kv::Type::Stream,  // so that an event wakes all readers
-                      .key = Bytes::copy(topic::bell_of(request_.name)),
-                      .facet = group});
+// Returns false if notification_keys_ has this group already.
+bool TopicRead::add_notification_key(kv::Facet group) {
+    if (std::ranges::count(notification_keys_, group, &Awaited::facet) > 0) return false;
+    notification_keys_.push_back({.database = kv::kNotificationDatabase,
+                                  .type = kv::Type::Stream,  // so that an event wakes all readers
+                                  .key = Bytes::copy(topic::notification_key_of(request_.name)),
+                                  .facet = group});
     return true;
 }
 
-// Returns true if the topic uses a group that bells_ did not have.
-bool TopicRead::add_bells(const topic::Topic& topic) {
+// Returns true if the topic uses a group that notification_keys_ did not have.
+bool TopicRead::add_notification_keys(const topic::Topic& topic) {
     bool has_added = false;
     if (!topic.striping.steps.empty())
         for (const auto& [group, first] : topic.groups())
-            has_added |= add_bell(group);
+            has_added |= add_notification_key(group);
     return has_added;
 }
 
 // The read tries once more afterwards, because the topic may have changed before it subscribed.
 void TopicRead::follow_new_groups() {
     if (!ticket_) return;
-    const std::vector<Awaited> before = bells_;
-    if (!add_bells(*topic_)) return;
+    const std::vector<Awaited> before = notification_keys_;
+    if (!add_notification_keys(*topic_)) return;
     node_.waiters.remove(before, ticket_);
-    ticket_ = node_.waiters.add(bells_, *this);
-    if (waits_) node_.waiters.watch(bells_);
+    ticket_ = node_.waiters.add(notification_keys_, *this);
+    if (waits_) node_.waiters.watch(notification_keys_);
     is_called_ = true;
 }
 
 void TopicRead::begin() {
-    if (request_.wait_ms && client_.wait) ticket_ = node_.waiters.add(bells_, *this);
+    if (request_.wait_ms && client_.wait) ticket_ = node_.waiters.add(notification_keys_, *this);
     if (request_.wait_ms > 0)
         timer_.start(milliseconds(*request_.wait_ms), [this] {
             has_ended_ = true;
@@ -143,7 +143,7 @@ void TopicRead::begin() {
 void TopicRead::drop() {
     client_.end_wait(this);
     timer_.cancel();
-    if (ticket_) node_.waiters.remove(bells_, std::exchange(ticket_, 0));
+    if (ticket_) node_.waiters.remove(notification_keys_, std::exchange(ticket_, 0));
     if (std::exchange(waits_, false)) node_.metrics.blocked.add(-1);
 }
 
@@ -163,7 +163,8 @@ void TopicRead::try_to_read() {
 // A partition that is added during the wait is read from its beginning.
 void TopicRead::look_at_ends() {
     follow_new_groups();
-    const topic_commands::Place place = cursor_.empty() ? request_.place : topic_commands::Place();
+    const topic_commands::TopicPosition place =
+        cursor_.empty() ? request_.place : topic_commands::TopicPosition();
     look(place, [this, place](const Positions& positions) {
         for (const auto& [partition, at] : positions) {
             const auto own = committed_.find(partition);
@@ -258,7 +259,7 @@ void TopicRead::rest(bool has_advanced) {
     if (!wants_change()) return answer();
     if (!std::exchange(waits_, true)) {
         node_.metrics.blocked.add(1);
-        node_.waiters.watch(bells_);
+        node_.waiters.watch(notification_keys_);
     }
     is_called_ ? try_to_read() : void(is_resting_ = true);
 }

@@ -9,10 +9,11 @@ namespace {
 
 constexpr Duration kRetryPause = seconds(1);
 
-class Spreader final : public edge::BellWorker {
+class Spreader final : public edge::NotifiedWorker {
 public:
     explicit Spreader(edge::Gateway& gateway)
-        : BellWorker(gateway, kv::Facet::Topics, topic::kListBell), timer_(gateway.shard) {}
+        : NotifiedWorker(gateway, kv::Facet::Topics, topic::kListNotification),
+          timer_(gateway.shard) {}
 
 private:
     edge::Topics& topics() { return edge::topics_of(gateway_); }
@@ -26,7 +27,7 @@ private:
         };
     }
 
-    void on_bell() override {
+    void on_notification() override {
         is_due_ = true;
         if (!is_passing_) timer_.start(Duration(), [this] { begin_pass(); });
     }

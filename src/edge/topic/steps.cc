@@ -27,7 +27,8 @@ void TopicSteps::find_topic(std::function<void()> next) {
                  }));
 }
 
-void TopicSteps::look(const topic_commands::Place& place, std::function<void(Positions)> next) {
+void TopicSteps::look(const topic_commands::TopicPosition& place,
+                      std::function<void(Positions)> next) {
     const int32_t named = place.cursor.empty() ? 0 : place.cursor.rbegin()->first;
     const int32_t first = request_.partition.value_or(0);
     if (const auto valid = check_partition(*topic_, std::max(named, first)); !valid)

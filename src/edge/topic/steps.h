@@ -36,7 +36,7 @@ protected:
     // Sets topic_. A topic that was deleted and recreated since the last call counts as missing.
     void find_topic(std::function<void()> next);
     // Reads the positions of the requested partition, or of all partitions, and locates `place`.
-    void look(const topic_commands::Place& place, std::function<void(Positions)> next);
+    void look(const topic_commands::TopicPosition& place, std::function<void(Positions)> next);
     // Reads the offsets that each of the groups has committed for topic_.
     void read_offsets(const std::vector<std::string>& groups,
                       std::function<void(std::vector<Cursor>)> next);

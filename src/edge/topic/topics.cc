@@ -167,11 +167,12 @@ void Topics::forget() {
 // Caches the topic only if the list has not changed since the request was sent at `epoch`.
 void Topics::remember(const TopicPtr& topic, uint64_t epoch) {
     if (!gateway_.about.feed) return;
-    if (!bell_)
-        bell_.emplace(
+    if (!notification_feed_)
+        notification_feed_.emplace(
             *gateway_.about.feed,
-            feed::Selection{.filter = {feed::Filter::Kind::Key, Bytes::literal(topic::kListBell)},
-                            .facet = kv::Facet::Topics},
+            feed::Selection{
+                .filter = {feed::Filter::Kind::Key, Bytes::literal(topic::kListNotification)},
+                .facet = kv::Facet::Topics},
             static_cast<feed::Listener&>(*this));
     else if (epoch == epoch_)
         cache_.insert_or_assign(topic->name, topic);

@@ -132,7 +132,7 @@ private:
                     Done<std::vector<Item>> done);
 
     Context& gateway_;
-    std::optional<feed::Subscription> bell_;
+    std::optional<feed::Subscription> notification_feed_;
     std::map<std::string, TopicPtr, std::less<>> cache_;
     uint64_t epoch_ = 0;  // increases each time the cache is cleared
     // An ID keeps its name for ever. The number is `changes_` when the topic was last seen.

@@ -11,7 +11,7 @@ constexpr size_t kAheadBytes = size_t{256} * 1024, kAheadPieces = 256, kRequests
 
 }  // namespace
 
-Connection::Connection(Parts& parts, std::unique_ptr<port::Connection> socket, bool is_encrypted,
+Connection::Connection(WebParts& parts, std::unique_ptr<port::Connection> socket, bool is_encrypted,
                        std::function<void()> destroy)
     : parts_(parts),
       socket_(std::move(socket)),

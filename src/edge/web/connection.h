@@ -19,7 +19,7 @@
 namespace asterias::edge_web {
 
 // The parts of a server that its connections use.
-struct Parts {
+struct WebParts {
     port::Shard& shard;
     const Options options;
     const edge::Logins logins;
@@ -32,7 +32,7 @@ struct Parts {
 class Connection final : private port::ConnectionHandler, private Exchange {
 public:
     // `destroy` must defer the destruction until the current callback has returned.
-    Connection(Parts& parts, std::unique_ptr<port::Connection> socket, bool is_encrypted,
+    Connection(WebParts& parts, std::unique_ptr<port::Connection> socket, bool is_encrypted,
                std::function<void()> destroy);
     ~Connection() override;
 
@@ -95,7 +95,7 @@ private:
     port::Task<> wait_for_room(size_t unsent_max);
     Instant now() const { return parts_.shard.clock().now(); }
 
-    Parts& parts_;
+    WebParts& parts_;
     const std::unique_ptr<port::Connection> socket_;
     const port::PeerIdentity peer_;
     port::PeerIdentity client_;  // of the current request

@@ -72,7 +72,7 @@ private:
     }
 
     edge::Gateway& gateway_;
-    Parts parts_;
+    WebParts parts_;
     edge::Connections<Connection> connections_{
         parts_.shard, parts_.options, {.count_max = kConnectionsMax, .may_give_way_later = true}};
     std::unique_ptr<port::Listener> listener_;

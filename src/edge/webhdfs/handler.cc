@@ -32,7 +32,7 @@ json::Object json_of(const Visit& visit, const Status& status) {
 
 // The operations that answer with a boolean say `false` where HDFS does.
 Answered<> respond_whether(const Visit& visit, const Answered<>& done) {
-    constexpr Trouble kQuiet[] = {Trouble::NotFound, Trouble::Exists, Trouble::IntoItself};
+    constexpr HdfsError kQuiet[] = {HdfsError::NotFound, HdfsError::Exists, HdfsError::IntoItself};
     const bool is_false = !done && std::ranges::count(kQuiet, done.error().kind) > 0;
     if (!done && !is_false) return done;
     visit.respond(json::Object().add("boolean", !is_false).text());
@@ -50,16 +50,16 @@ json::Object statuses_in(const json::Array& all) {
 }
 
 port::Task<Answered<>> list_status(const Visit& visit) {
-    const Place& place = visit.request.place;
+    const HdfsPath& place = visit.request.place;
     json::Array all;
     std::string after;
     size_t count = 0;
     for (Page page{.has_more = true}; page.has_more;) {
         page = CO_TRY(co_await visit.tree.list(place, after));
         if ((count += page.items.size()) > kListedFilesMax)
-            co_return problem(Trouble::Failed, place.shown() +
-                                                   " has more than 200000 entries "
-                                                   "(webhdfs-listed-max); use LISTSTATUS_BATCH");
+            co_return problem(HdfsError::Failed, place.shown() +
+                                                     " has more than 200000 entries "
+                                                     "(webhdfs-listed-max); use LISTSTATUS_BATCH");
         for (const Status& status : page.items)
             all.add(json_of(visit, status));
         if (page.has_more) after = page.items.back().suffix;
@@ -100,7 +100,7 @@ port::Task<Answered<>> get_summary(const Visit& visit) {
 port::Task<Answered<>> get_blocks(const Visit& visit) {
     const Status status = CO_TRY(co_await visit.tree.status(visit.request.place));
     if (!status.file)
-        co_return problem(Trouble::NotFound, visit.request.place.shown() + " is not a file");
+        co_return problem(HdfsError::NotFound, visit.request.place.shown() + " is not a file");
     json::Object block;
     block.add("offset", 0).add("length", status.file->bytes).add("corrupt", false);
     for (const char* list : {"hosts", "names", "cachedHosts", "topologyPaths", "storageTypes"})
@@ -163,21 +163,21 @@ port::Task<Answered<>> remove_path(const Visit& visit) {
 // With renameoptions, the target is exact and a failure is an error. Without them, an existing
 // folder takes the source in.
 port::Task<Answered<>> rename_path(const Visit& visit) {
-    const Place& from = visit.request.place;
+    const HdfsPath& from = visit.request.place;
     if (visit.request.text("destination").empty())
-        co_return problem(Trouble::Invalid, "RENAME needs destination=/BUCKET/KEY");
-    Place to = CO_TRY(Place::parse(visit.request.text("destination")));
+        co_return problem(HdfsError::Invalid, "RENAME needs destination=/BUCKET/KEY");
+    HdfsPath to = CO_TRY(HdfsPath::parse(visit.request.text("destination")));
     CO_TRY(co_await visit.tree.consult(to));
     const std::string options = http::lower(visit.request.text("renameoptions"));
     if (!options.empty()) {
         if (options != "none" && options != "overwrite")
-            co_return problem(Trouble::Unsupported, "renameoptions is NONE or OVERWRITE");
+            co_return problem(HdfsError::Unsupported, "renameoptions is NONE or OVERWRITE");
         CO_TRY(co_await visit.tree.rename(from, to, options == "overwrite"));
         visit.exchange.respond(200, {});
         co_return Answered<>();
     }
     const auto target = co_await visit.tree.status(to);
-    if (!target && target.error().kind != Trouble::NotFound)
+    if (!target && target.error().kind != HdfsError::NotFound)
         co_return std::unexpected(target.error());
     if (target && !target->file) to = to.child(from.last());
     const auto done = co_await visit.tree.rename(from, to, false);
@@ -213,11 +213,11 @@ Answered<const Operation*> operation_of(const Request& request, std::string_view
         names += (names.empty() ? "" : ", ") + name;
         if (http::lower(name) != request.operation) continue;
         if (operation.method == method) return &operation;
-        return problem(Trouble::Invalid,
+        return problem(HdfsError::Invalid,
                        name + " needs the method " + std::string(operation.method));
     }
-    return problem(Trouble::Unsupported, "the operation " + request.text("op").substr(0, 64) +
-                                             " is not supported; these are: " + names);
+    return problem(HdfsError::Unsupported, "the operation " + request.text("op").substr(0, 64) +
+                                               " is not supported; these are: " + names);
 }
 
 class WebHdfs final : public edge_web::Handler {
@@ -229,9 +229,9 @@ public:
         if (!done) report(exchange, done.error().status(), done.error());
     }
     void refuse(edge_web::Exchange& exchange, int status, std::string_view why) override {
-        const Trouble kind = status == 403   ? Trouble::Denied
-                             : status == 503 ? Trouble::Standby
-                                             : Trouble::Failed;
+        const HdfsError kind = status == 403   ? HdfsError::Denied
+                               : status == 503 ? HdfsError::Standby
+                                               : HdfsError::Failed;
         report(exchange, status, {kind, std::string(why)});
     }
 
@@ -254,7 +254,7 @@ private:
         }
         edge::User user = CO_TRY(co_await login_.user_of(exchange));
         if (!exchange.admit(user))
-            co_return problem(Trouble::Standby,
+            co_return problem(HdfsError::Standby,
                               "the user is at its connections-max or commands-per-second");
         const Operation* operation = CO_TRY(operation_of(request, head.method));
         Tree tree(gateway_, std::move(user), exchange.peer());

@@ -9,7 +9,7 @@
 
 namespace asterias::edge_webhdfs {
 
-enum class Trouble : uint8_t {
+enum class HdfsError : uint8_t {
     Invalid,
     Unsupported,
     NoLogin,
@@ -25,7 +25,7 @@ enum class Trouble : uint8_t {
     Failed,   // the client does not repeat the request
 };
 struct Problem {
-    Trouble kind;
+    HdfsError kind;
     std::string message;
 
     int status() const;
@@ -33,31 +33,31 @@ struct Problem {
 };
 template <typename T = void>
 using Answered = std::expected<T, Problem>;
-inline std::unexpected<Problem> problem(Trouble kind, std::string message) {
+inline std::unexpected<Problem> problem(HdfsError kind, std::string message) {
     return std::unexpected(Problem{kind, std::move(message)});
 }
 
 // The root has no bucket, and a bucket has no key. A key neither begins nor ends with a slash.
-struct Place {
+struct HdfsPath {
     std::string bucket{}, key{};
-    bool operator==(const Place&) const = default;
+    bool operator==(const HdfsPath&) const = default;
 
-    static Answered<Place> parse(std::string_view path);
+    static Answered<HdfsPath> parse(std::string_view path);
     std::string name() const { return key.empty() ? bucket : bucket + "/" + key; }
     std::string shown() const { return "/" + name(); }
     file::Path file() const { return {bucket, key}; }
     // The beginning of all keys in the folder of this name.
     file::Path folder() const { return {bucket, key.empty() ? "" : key + "/"}; }
-    Place child(std::string_view last) const;
+    HdfsPath child(std::string_view last) const;
     // Requires: the key is not empty.
-    Place parent() const;
+    HdfsPath parent() const;
     std::string_view last() const { return std::string_view(key).substr(key.rfind('/') + 1); }
 };
 
-std::unexpected<Problem> problem_of(const file::Failure& failure, const Place& place);
+std::unexpected<Problem> problem_of(const file::Failure& failure, const HdfsPath& place);
 
 struct Request {
-    Place place;
+    HdfsPath place;
     std::string operation;                                       // in lower case
     std::map<std::string, std::string, std::less<>> parameters;  // names in lower case
 

@@ -12,7 +12,7 @@ namespace {
 Answered<> redirect(const Visit& visit, const std::string& added) {
     const http::Head& head = visit.exchange.head();
     const auto host = head.header("host");
-    if (!host) return problem(Trouble::Invalid, "the request needs the header Host");
+    if (!host) return problem(HdfsError::Invalid, "the request needs the header Host");
     std::string url = (visit.exchange.is_encrypted() ? "https://" : "http://") +
                       std::string(*host) + head.path + "?" + added;
     for (const auto& [name, value] : visit.request.parameters)
@@ -31,21 +31,21 @@ Answered<> redirect(const Visit& visit, const std::string& added) {
 // the client silently retries the original URL at its offset, and so would continue in a newer
 // version. Only UnsupportedOperationException reaches the application.
 port::Task<Answered<>> open_file(const Visit& visit) {
-    const Place& place = visit.request.place;
+    const HdfsPath& place = visit.request.place;
     const uint64_t version = CO_TRY(visit.request.number("version", 0));
     const edge::Download::Range range{.offset = CO_TRY(visit.request.number("offset", 0)),
                                       .bytes = CO_TRY(visit.request.number("length", UINT64_MAX))};
-    if (place.key.empty()) co_return problem(Trouble::NotFound, place.shown() + " is not a file");
+    if (place.key.empty()) co_return problem(HdfsError::NotFound, place.shown() + " is not a file");
     CO_TRY(visit.tree.require(Tree::Use::Read, place, Tree::Extent::File));
     const file::Stat stat{place.file()};
     const auto object = co_await visit.tree.files().ask(stat);
     if (!object) co_return problem_of(object.error(), place);
     const bool has_version = visit.request.parameters.contains("version");
     if (has_version && version != object->entry.version)
-        co_return problem(Trouble::Unsupported,
+        co_return problem(HdfsError::Unsupported,
                           place.shown() + " was replaced while it was read; open it again");
     if (range.offset > object->entry.bytes)
-        co_return problem(Trouble::BehindEnd, "the offset is behind the end of " + place.shown());
+        co_return problem(HdfsError::BehindEnd, "the offset is behind the end of " + place.shown());
     if (!has_version) co_return redirect(visit, "version=" + std::to_string(object->entry.version));
 
     edge::Download download(visit.tree.files(), *object, range, "", visit.tree.application());
@@ -65,7 +65,7 @@ port::Task<Answered<>> open_file(const Visit& visit) {
 }
 
 port::Task<Answered<>> create_file(const Visit& visit) {
-    const Place& place = visit.request.place;
+    const HdfsPath& place = visit.request.place;
     const bool replaces = CO_TRY(visit.request.flag("overwrite")) ||
                           http::lower(visit.request.text("createflag")).contains("overwrite");
     const bool has_data = CO_TRY(visit.request.flag("data"));
@@ -80,7 +80,7 @@ port::Task<Answered<>> create_file(const Visit& visit) {
     edge::Upload upload(visit.tree.files(), std::move(*key), visit.tree.application());
     for (;;) {
         auto piece = co_await visit.exchange.read();
-        if (!piece) co_return problem(Trouble::Failed, piece.error().context);
+        if (!piece) co_return problem(HdfsError::Failed, piece.error().context);
         if (piece->empty()) break;
         const auto written = co_await upload.write(std::move(*piece));
         if (!written) co_return problem_of(written.error(), place);

@@ -60,13 +60,13 @@ bool is_missing(const file::Failure& failure) {
     return failure.why == NoObject || failure.why == NoBucket || failure.why == BadBucketName;
 }
 
-std::unexpected<Problem> no_such(const Place& place) {
-    return problem(Trouble::NotFound, "File does not exist: " + place.shown());
+std::unexpected<Problem> no_such(const HdfsPath& place) {
+    return problem(HdfsError::NotFound, "File does not exist: " + place.shown());
 }
 
 }  // namespace
 
-port::Task<Answered<>> Tree::consult(const Place& place) {
+port::Task<Answered<>> Tree::consult(const HdfsPath& place) {
     if (place.bucket.empty() || settings_.contains(place.bucket)) co_return Answered<>();
     auto found = co_await files().current_settings(place.bucket);
     if (!found) co_return problem_of(found.error(), place);
@@ -75,7 +75,7 @@ port::Task<Answered<>> Tree::consult(const Place& place) {
 }
 
 // Only the listing of the root meets buckets that were not consulted, and no policy hides a bucket.
-std::string Tree::denial(Use use, const Place& place, Extent extent) const {
+std::string Tree::denial(Use use, const HdfsPath& place, Extent extent) const {
     const auto found = settings_.find(place.bucket);
     if (found == settings_.end()) return "";
     const std::string key = extent == Extent::Folder ? place.folder().key : place.key;
@@ -88,7 +88,7 @@ std::string Tree::denial(Use use, const Place& place, Extent extent) const {
     return "";
 }
 
-bool Tree::may(Use use, const Place& place, Extent extent) const {
+bool Tree::may(Use use, const HdfsPath& place, Extent extent) const {
     const Right right = right_for(use);
     if (access_.user.reads_only && right.access != users::kRead) return false;
     if (!denial(use, place, extent).empty()) return false;
@@ -101,20 +101,20 @@ bool Tree::may(Use use, const Place& place, Extent extent) const {
     });
 }
 
-Answered<> Tree::require(Use use, const Place& place, Extent extent) const {
+Answered<> Tree::require(Use use, const HdfsPath& place, Extent extent) const {
     if (may(use, place, extent)) return {};
     const std::string names = place.name() + (extent == Extent::Folder ? "/*" : "");
     const std::string user(access_.user.shown_name());
     edge::Logins(gateway_.shard, gateway_.options.guard, "webhdfs")
         .record_refusal(peer_, {"key", "toplevel", names.substr(0, 256), user, ""});
     if (std::string why = denial(use, place, extent); !why.empty())
-        return problem(Trouble::Denied, std::move(why));
+        return problem(HdfsError::Denied, std::move(why));
     const std::string command(resp::command_spec(right_for(use).command).name);
-    return problem(Trouble::Denied,
+    return problem(HdfsError::Denied,
                    "the user " + user + " lacks the right +" + command + " for " + names);
 }
 
-port::Task<Answered<bool>> Tree::is_folder(const Place& place) {
+port::Task<Answered<bool>> Tree::is_folder(const HdfsPath& place) {
     const file::List first{.bucket = place.bucket, .prefix = place.folder().key, .count = 1};
     const auto page = co_await files().ask(first);
     if (!page && !is_missing(page.error())) co_return problem_of(page.error(), place);
@@ -122,38 +122,38 @@ port::Task<Answered<bool>> Tree::is_folder(const Place& place) {
 }
 
 // Returns the key that keeps the parent of the place, or none if the user may not change that key.
-std::string Tree::marker_above(const Place& place) const {
+std::string Tree::marker_above(const HdfsPath& place) const {
     if (place.key.empty()) return "";
-    const Place marker{place.bucket, place.parent().folder().key};
+    const HdfsPath marker{place.bucket, place.parent().folder().key};
     const bool is_own =
         may(Use::Write, marker, Extent::File) || may(Use::Remove, marker, Extent::File);
     return is_own ? marker.key : "";
 }
 
-port::Task<Answered<>> Tree::expect_empty(const Place& place) {
+port::Task<Answered<>> Tree::expect_empty(const HdfsPath& place) {
     const std::string prefix = place.folder().key;
     const file::List first{.bucket = place.bucket, .prefix = prefix, .after = prefix, .count = 1};
     const auto page = co_await files().ask(first);
     if (!page) co_return problem_of(page.error(), place);
     if (page->entries.empty()) co_return Answered<>();
-    co_return problem(Trouble::NotEmpty, place.shown() + " is not empty");
+    co_return problem(HdfsError::NotEmpty, place.shown() + " is not empty");
 }
 
 // Skips names that the user may neither list nor write, so that their existence stays hidden.
-port::Task<Answered<file::Folders>> Tree::expect_no_file_above(const Place& place) {
+port::Task<Answered<file::Folders>> Tree::expect_no_file_above(const HdfsPath& place) {
     file::Folders folders;
-    for (Place above = place.parent(); !above.key.empty(); above = above.parent()) {
+    for (HdfsPath above = place.parent(); !above.key.empty(); above = above.parent()) {
         if (!may(Use::List, above, Extent::File) && !may(Use::Write, above, Extent::File)) continue;
         const file::Stat stat{above.file()};
         const auto object = co_await files().ask(stat);
-        if (object) co_return problem(Trouble::BeneathFile, above.shown() + " is not a folder");
+        if (object) co_return problem(HdfsError::BeneathFile, above.shown() + " is not a folder");
         if (!is_missing(object.error())) co_return problem_of(object.error(), place);
         folders.absent.push_back(above.key);
     }
     co_return folders;
 }
 
-port::Task<Answered<Status>> Tree::status(const Place& place) {
+port::Task<Answered<Status>> Tree::status(const HdfsPath& place) {
     if (place.bucket.empty()) co_return Status();
     if (!place.key.empty() && may(Use::List, place, Extent::File)) {
         const file::Stat stat{place.file()};
@@ -182,7 +182,7 @@ port::Task<Answered<Page>> Tree::list_buckets(const std::string& after) {
     co_return page;
 }
 
-port::Task<Answered<Page>> Tree::list_folder(const Place& place, const std::string& after) {
+port::Task<Answered<Page>> Tree::list_folder(const HdfsPath& place, const std::string& after) {
     const std::string prefix = place.folder().key;
     std::map<std::string, std::optional<file::Entry>> entries;
     // Skip keys with an empty, "." or ".." component, because no path can reach them.
@@ -207,7 +207,7 @@ port::Task<Answered<Page>> Tree::list_folder(const Place& place, const std::stri
     const std::string last = page.has_more ? entries.rbegin()->first : "";
     for (size_t end = 1; end < last.size(); ++end) {
         if (static_cast<uint8_t>(last[end]) >= '/') continue;
-        const Place folder = place.child(last.substr(0, end));
+        const HdfsPath folder = place.child(last.substr(0, end));
         const bool exists = CO_TRY(co_await is_folder(folder));
         if (exists) add(folder.key, std::nullopt);
     }
@@ -216,7 +216,7 @@ port::Task<Answered<Page>> Tree::list_folder(const Place& place, const std::stri
     co_return page;
 }
 
-port::Task<Answered<Page>> Tree::list(const Place& place, const std::string& after) {
+port::Task<Answered<Page>> Tree::list(const HdfsPath& place, const std::string& after) {
     if (place.bucket.empty()) co_return co_await list_buckets(after);
     const Status own = CO_TRY(co_await status(place));
     if (own.file) co_return Page{{own}};
@@ -225,7 +225,7 @@ port::Task<Answered<Page>> Tree::list(const Place& place, const std::string& aft
 
 // The keys of a folder are adjacent, so each slash behind what a key shares with the previous key
 // begins a new folder.
-port::Task<Answered<>> Tree::add_folder(const Place& place, Summary& summary) {
+port::Task<Answered<>> Tree::add_folder(const HdfsPath& place, Summary& summary) {
     file::List next{.bucket = place.bucket, .prefix = place.folder().key};
     std::string previous = next.prefix;
     ++summary.folders;
@@ -246,7 +246,7 @@ port::Task<Answered<>> Tree::add_folder(const Place& place, Summary& summary) {
     co_return Answered<>();
 }
 
-port::Task<Answered<Summary>> Tree::summarize(const Place& place) {
+port::Task<Answered<Summary>> Tree::summarize(const HdfsPath& place) {
     const Status own = CO_TRY(co_await status(place));
     if (own.file) co_return Summary{.files = 1, .bytes = own.file->bytes};
     Summary summary;
@@ -255,7 +255,7 @@ port::Task<Answered<Summary>> Tree::summarize(const Place& place) {
         co_return summary;
     }
     ++summary.folders;
-    Place bucket;
+    HdfsPath bucket;
     for (Page page{.has_more = true}; page.has_more;) {
         page = CO_TRY(co_await list_buckets(bucket.bucket));
         for (const Status& item : page.items) {
@@ -270,8 +270,8 @@ port::Task<Answered<Summary>> Tree::summarize(const Place& place) {
 }
 
 // A bucket is a parent like any other, so it is created if it is missing.
-port::Task<Answered<>> Tree::provide_bucket(const Place& place) {
-    const Place bucket{place.bucket};
+port::Task<Answered<>> Tree::provide_bucket(const HdfsPath& place) {
+    const HdfsPath bucket{place.bucket};
     const bool exists = CO_TRY(co_await is_folder(bucket));
     if (exists) co_return Answered<>();
     CO_TRY(require(Use::MakeBucket, bucket, Extent::Folder));
@@ -281,11 +281,12 @@ port::Task<Answered<>> Tree::provide_bucket(const Place& place) {
     co_return problem_of(made.error(), bucket);
 }
 
-port::Task<Answered<>> Tree::make_folder(const Place& place) {
+port::Task<Answered<>> Tree::make_folder(const HdfsPath& place) {
     const auto present = co_await status(place);
-    if (present && present->file) co_return problem(Trouble::Exists, place.shown() + " is a file");
+    if (present && present->file)
+        co_return problem(HdfsError::Exists, place.shown() + " is a file");
     if (present) co_return Answered<>();
-    if (present.error().kind != Trouble::NotFound) co_return std::unexpected(present.error());
+    if (present.error().kind != HdfsError::NotFound) co_return std::unexpected(present.error());
     if (place.key.empty()) co_return co_await provide_bucket(place);
     CO_TRY(require(Use::Write, place, Extent::Folder));
     CO_TRY(co_await provide_bucket(place));
@@ -297,28 +298,28 @@ port::Task<Answered<>> Tree::make_folder(const Place& place) {
     co_return Answered<>();
 }
 
-port::Task<Answered<file::Folders>> Tree::expect_room(const Place& place, bool replaces) {
+port::Task<Answered<file::Folders>> Tree::expect_room(const HdfsPath& place, bool replaces) {
     const file::Stat stat{place.file()};
     const auto object = co_await files().ask(stat);
     if (object && replaces) co_return file::Folders();
-    if (object) co_return problem(Trouble::Exists, place.shown() + " already exists");
+    if (object) co_return problem(HdfsError::Exists, place.shown() + " already exists");
     if (object.error().why != file::Refusal::NoObject) co_return problem_of(object.error(), place);
     const bool is_taken = CO_TRY(co_await is_folder(place));
-    if (is_taken) co_return problem(Trouble::Exists, place.shown() + " is a folder");
+    if (is_taken) co_return problem(HdfsError::Exists, place.shown() + " is a folder");
     file::Folders folders = CO_TRY(co_await expect_no_file_above(place));
     folders.childless = place.folder().key;
     folders.absent.push_back(folders.childless);
     co_return folders;
 }
 
-port::Task<Answered<file::Folders>> Tree::prepare_file(const Place& place, Creation creation) {
-    if (place.key.empty()) co_return problem(Trouble::Impossible, "a file is named /BUCKET/KEY");
+port::Task<Answered<file::Folders>> Tree::prepare_file(const HdfsPath& place, Creation creation) {
+    if (place.key.empty()) co_return problem(HdfsError::Impossible, "a file is named /BUCKET/KEY");
     CO_TRY(require(Use::Write, place, Extent::File));
     if (const auto admitted = files().admit_growth(access_.user); !admitted)
         co_return problem_of(admitted.error(), place);
     if (creation.makes_parent) CO_TRY(co_await provide_bucket(place));
     file::Folders folders = CO_TRY(co_await expect_room(place, creation.replaces));
-    const Place parent = place.parent();
+    const HdfsPath parent = place.parent();
     if (creation.makes_parent || !may(Use::List, parent, Extent::Folder)) co_return folders;
     const bool has_parent = CO_TRY(co_await is_folder(parent));
     if (!has_parent) co_return no_such(parent);
@@ -326,11 +327,11 @@ port::Task<Answered<file::Folders>> Tree::prepare_file(const Place& place, Creat
     co_return folders;
 }
 
-port::Task<Answered<>> Tree::remove(const Place& place, bool is_recursive) {
+port::Task<Answered<>> Tree::remove(const HdfsPath& place, bool is_recursive) {
     if (place.bucket.empty()) {
         const Page buckets = CO_TRY(co_await list_buckets(place.bucket));
         const bool needs_recursion = !is_recursive && !buckets.items.empty();
-        co_return problem(needs_recursion ? Trouble::NotEmpty : Trouble::Exists,
+        co_return problem(needs_recursion ? HdfsError::NotEmpty : HdfsError::Exists,
                           "the root cannot be deleted");
     }
     const Status present = CO_TRY(co_await status(place));
@@ -344,7 +345,7 @@ port::Task<Answered<>> Tree::remove(const Place& place, bool is_recursive) {
     co_return Answered<>();
 }
 
-port::Task<Answered<>> Tree::remove_folder(const Place& place, bool is_recursive) {
+port::Task<Answered<>> Tree::remove_folder(const HdfsPath& place, bool is_recursive) {
     CO_TRY(require(Use::Remove, place, Extent::Folder));
     if (place.key.empty()) CO_TRY(require(Use::RemoveBucket, place, Extent::Folder));
     if (!is_recursive) CO_TRY(co_await expect_empty(place));
@@ -367,18 +368,18 @@ port::Task<Answered<>> Tree::remove_folder(const Place& place, bool is_recursive
                                   .folders = {.childless = some.prefix, .kept = some.kept}};
         const auto removed = co_await files().ask(marker);
         if (!removed && removed.error().why == file::Refusal::Exists)
-            co_return problem(Trouble::NotEmpty, place.shown() + " is not empty");
+            co_return problem(HdfsError::NotEmpty, place.shown() + " is not empty");
         if (!removed) co_return problem_of(removed.error(), place);
     }
     co_return Answered<>();
 }
 
-port::Task<Answered<>> Tree::rename(const Place& from, const Place& to, bool replaces) {
+port::Task<Answered<>> Tree::rename(const HdfsPath& from, const HdfsPath& to, bool replaces) {
     const Status source = CO_TRY(co_await status(from));
     if (from.bucket.empty() || (!source.file && to.name().starts_with(from.name() + "/")))
-        co_return problem(Trouble::IntoItself, from.shown() + " cannot be moved into itself");
+        co_return problem(HdfsError::IntoItself, from.shown() + " cannot be moved into itself");
     if (from.key.empty() || to.key.empty())
-        co_return problem(Trouble::Impossible, "a bucket cannot be the source or the new name");
+        co_return problem(HdfsError::Impossible, "a bucket cannot be the source or the new name");
     const Extent extent = source.file ? Extent::File : Extent::Folder;
     CO_TRY(require(Use::RenameFrom, from, extent));
     CO_TRY(require(Use::RenameTo, to, extent));
@@ -393,7 +394,7 @@ port::Task<Answered<>> Tree::rename(const Place& from, const Place& to, bool rep
     for (const policy::Question& question : tagging)
         if (from.bucket != to.bucket &&
             access_.is_denied(settings_[std::string(question.bucket)], question))
-            co_return problem(Trouble::Denied, edge::denial_of(question));
+            co_return problem(HdfsError::Denied, edge::denial_of(question));
     if (move.is_prefix && replaces) move.replaces = CO_TRY(co_await is_folder(to));
     if (move.is_prefix && move.replaces) {
         CO_TRY(co_await expect_empty(to));
@@ -402,13 +403,13 @@ port::Task<Answered<>> Tree::rename(const Place& from, const Place& to, bool rep
         move.folders = CO_TRY(co_await expect_room(to, move.replaces));
         if (move.is_prefix) move.folders.absent.push_back(to.key);
     }
-    const Place parent = to.parent();
+    const HdfsPath parent = to.parent();
     if (may(Use::List, parent, Extent::Folder)) move.folders.parent = parent.folder().key;
     move.folders.kept = marker_above(from);
     const auto moved = co_await files().ask(move);
     if (moved) co_return Answered<>();
     if (moved.error().why != file::Refusal::NoObject) co_return problem_of(moved.error(), from);
-    co_return problem(Trouble::NotFound,
+    co_return problem(HdfsError::NotFound,
                       "the folder " + parent.shown() + " or " + from.shown() + " does not exist");
 }
 

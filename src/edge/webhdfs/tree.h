@@ -55,42 +55,42 @@ public:
     edge::Files& files() const { return edge::files_of(gateway_); }
     uint16_t application() const { return access_.user.application(); }
     // Reads the policy of the place's bucket. Call it before any other method gets the place.
-    port::Task<Answered<>> consult(const Place& place);
+    port::Task<Answered<>> consult(const HdfsPath& place);
     // Checks the user's right and the policy, and writes a denial to the audit log.
-    Answered<> require(Use use, const Place& place, Extent extent) const;
+    Answered<> require(Use use, const HdfsPath& place, Extent extent) const;
 
     // Errors: NotFound, among others.
-    port::Task<Answered<Status>> status(const Place& place);
+    port::Task<Answered<Status>> status(const HdfsPath& place);
     // Returns the next entries of a folder whose names follow `after`, or the file itself.
-    port::Task<Answered<Page>> list(const Place& place, const std::string& after);
+    port::Task<Answered<Page>> list(const HdfsPath& place, const std::string& after);
     // Counts the place itself and all that is beneath it.
-    port::Task<Answered<Summary>> summarize(const Place& place);
-    port::Task<Answered<>> make_folder(const Place& place);
+    port::Task<Answered<Summary>> summarize(const HdfsPath& place);
+    port::Task<Answered<>> make_folder(const HdfsPath& place);
 
     struct Creation {
         bool replaces = false, makes_parent = true;
     };
     // Checks that the user can create the file, and returns what its commit must check again.
     // Errors: Exists (a folder, or a file to keep), BeneathFile, NotFound (the parent).
-    port::Task<Answered<file::Folders>> prepare_file(const Place& place, Creation creation);
-    port::Task<Answered<>> remove(const Place& place, bool is_recursive);
+    port::Task<Answered<file::Folders>> prepare_file(const HdfsPath& place, Creation creation);
+    port::Task<Answered<>> remove(const HdfsPath& place, bool is_recursive);
     // `replaces` allows a file to take the place of a file, and a folder that of an empty folder.
-    port::Task<Answered<>> rename(const Place& from, const Place& to, bool replaces);
+    port::Task<Answered<>> rename(const HdfsPath& from, const HdfsPath& to, bool replaces);
 
 private:
-    bool may(Use use, const Place& place, Extent extent) const;
+    bool may(Use use, const HdfsPath& place, Extent extent) const;
     // Returns the sentence of a Deny that applies, or an empty text.
-    std::string denial(Use use, const Place& place, Extent extent) const;
-    std::string marker_above(const Place& place) const;
-    port::Task<Answered<bool>> is_folder(const Place& place);
-    port::Task<Answered<>> expect_empty(const Place& place);
-    port::Task<Answered<file::Folders>> expect_no_file_above(const Place& place);
-    port::Task<Answered<file::Folders>> expect_room(const Place& place, bool replaces);
+    std::string denial(Use use, const HdfsPath& place, Extent extent) const;
+    std::string marker_above(const HdfsPath& place) const;
+    port::Task<Answered<bool>> is_folder(const HdfsPath& place);
+    port::Task<Answered<>> expect_empty(const HdfsPath& place);
+    port::Task<Answered<file::Folders>> expect_no_file_above(const HdfsPath& place);
+    port::Task<Answered<file::Folders>> expect_room(const HdfsPath& place, bool replaces);
     port::Task<Answered<Page>> list_buckets(const std::string& after);
-    port::Task<Answered<Page>> list_folder(const Place& place, const std::string& after);
-    port::Task<Answered<>> add_folder(const Place& place, Summary& summary);
-    port::Task<Answered<>> provide_bucket(const Place& place);
-    port::Task<Answered<>> remove_folder(const Place& place, bool is_recursive);
+    port::Task<Answered<Page>> list_folder(const HdfsPath& place, const std::string& after);
+    port::Task<Answered<>> add_folder(const HdfsPath& place, Summary& summary);
+    port::Task<Answered<>> provide_bucket(const HdfsPath& place);
+    port::Task<Answered<>> remove_folder(const HdfsPath& place, bool is_recursive);
 
     edge::Gateway& gateway_;
     const edge::Access access_;

@@ -8,9 +8,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const std::string_view path = http::cut(query, "?");
     const auto request = edge_webhdfs::Request::parse(path, query);
     if (!request) return 0;
-    CHECK(edge_webhdfs::Place::parse(request->place.shown()).value() == request->place,
+    CHECK(edge_webhdfs::HdfsPath::parse(request->place.shown()).value() == request->place,
           "a path reads back as it is shown");
-    std::ignore = edge_webhdfs::Place::parse(request->text("destination"));
+    std::ignore = edge_webhdfs::HdfsPath::parse(request->text("destination"));
     std::ignore = request->number("offset", 0);
     std::ignore = request->flag("overwrite");
     return 0;

@@ -8,11 +8,11 @@ namespace {
 
 class BackgroundWrite final : public port::PendingWrite {
 public:
-    struct Outcome {
+    struct WriteOutcome {
         Result<port::EngineSeq> written;
         port::EngineBatch refused;
     };
-    explicit BackgroundWrite(std::future<Outcome> outcome) : outcome_(std::move(outcome)) {}
+    explicit BackgroundWrite(std::future<WriteOutcome> outcome) : outcome_(std::move(outcome)) {}
     BackgroundWrite(const BackgroundWrite&) = delete;
     BackgroundWrite& operator=(const BackgroundWrite&) = delete;
     ~BackgroundWrite() override {
@@ -23,20 +23,20 @@ public:
         return outcome_.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
     }
     Result<port::EngineSeq> finish(port::EngineBatch& refused) override {
-        Outcome outcome = outcome_.get();
+        WriteOutcome outcome = outcome_.get();
         refused = std::move(outcome.refused);
         return std::move(outcome.written);
     }
 
 private:
-    std::future<Outcome> outcome_;
+    std::future<WriteOutcome> outcome_;
 };
 
 }  // namespace
 
 std::unique_ptr<port::PendingWrite> write_on(Workers& threads, port::EngineBatch batch,
                                              Write write) {
-    std::promise<BackgroundWrite::Outcome> outcome;
+    std::promise<BackgroundWrite::WriteOutcome> outcome;
     auto pending = std::make_unique<BackgroundWrite>(outcome.get_future());
     threads.run([write = std::move(write), batch = std::move(batch),
                  outcome = std::move(outcome)]() mutable {

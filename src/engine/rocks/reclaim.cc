@@ -28,7 +28,7 @@ constexpr uint32_t kRemainsLooks = 25, kRemainsRoundsMax = 8;
 // Retention deletes all the time, and every few small flushes cost a compaction.
 constexpr uint32_t kLooksBetweenFlushes = 50;
 // For a running compaction to end, before tables are deleted. After that the next look tries again.
-constexpr Duration kCompactionPatience = seconds(1);
+constexpr Duration kCompactionTimeout = seconds(1);
 
 uint64_t property(rocksdb::DB& db, const std::string& name) {
     uint64_t value = 0;
@@ -217,7 +217,7 @@ bool Reclaimer::delete_emptied_tables() {
         for (const EmptiedSpans::Span& span : plan.finished)
             emptied_.forget(span);
     if (!plan.deletable.empty()) {
-        if (parts_.compactions.close(kCompactionPatience)) delete_tables(seen);
+        if (parts_.compactions.close(kCompactionTimeout)) delete_tables(seen);
         parts_.compactions.open();
         parts_.disk.tell();  // writes are taken again
     } else if (rests_ == 0) {

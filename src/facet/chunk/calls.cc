@@ -9,24 +9,25 @@ namespace asterias::chunk {
 namespace {
 
 // The checksum also covers the chunk's address, to detect a chunk stored under a wrong key.
-uint32_t checksum_of(Place place, std::string_view content) {
+uint32_t checksum_of(ChunkAddress place, std::string_view content) {
     return crc32c(content, crc32c(members::encode(place).view()));
 }
 
 }  // namespace
 
-size_t group_number(Place place) {
-    return (stable_hash(members::encode(Place{place.blob}).view()) + place.index) % place.groups;
+size_t group_number(ChunkAddress place) {
+    return (stable_hash(members::encode(ChunkAddress{place.blob}).view()) + place.index) %
+           place.groups;
 }
 
-Bytes seal(Place place, BytesBuilder content) {
+Bytes seal(ChunkAddress place, BytesBuilder content) {
     const uint32_t checksum = checksum_of(place, content.view());
     for (size_t i = 0; i < kChecksumBytes; ++i)
         content.push_back(static_cast<uint8_t>(checksum >> (8 * i)));
     return content.take();
 }
 
-std::optional<Bytes> unseal(Place place, const Bytes& stored) {
+std::optional<Bytes> unseal(ChunkAddress place, const Bytes& stored) {
     if (stored.size() < kChecksumBytes) return std::nullopt;
     Bytes content = stored.slice(0, stored.size() - kChecksumBytes);
     uint32_t checksum = 0;
@@ -36,21 +37,21 @@ std::optional<Bytes> unseal(Place place, const Bytes& stored) {
     return content;
 }
 
-kv::Command put(Place place, Bytes stored) {
+kv::Command put(ChunkAddress place, Bytes stored) {
     kv::Command command = kv::typed_call(group(group_number(place)), Call::Put, place);
     command.values.push_back(std::move(stored));
     return command;
 }
 
 // A large part is read as the whole chunk, whose checksum the gateway can then verify.
-kv::Command get(Place place, ByteRange part) {
+kv::Command get(ChunkAddress place, ByteRange part) {
     const bool is_small = part.bytes <= kChunkBytes / 2;
     return kv::typed_call(group(group_number(place)), Call::Get,
                           Wanted{place.blob, place.index, part.offset, is_small ? part.bytes : 0});
 }
 
 // The reply is the chunk in its stored form, nil, or a list of the content's size and the part.
-std::optional<Bytes> content_in(const kv::Reply& reply, Place place, size_t chunk_bytes,
+std::optional<Bytes> content_in(const kv::Reply& reply, ChunkAddress place, size_t chunk_bytes,
                                 ByteRange part) {
     if (reply.items.size() == 2 && std::cmp_equal(reply.items[0].integer, chunk_bytes) &&
         reply.items[1].text.size() == part.bytes)
@@ -64,7 +65,7 @@ kv::Command drop(size_t number, const Drop& drop) {
     return kv::typed_call(group(number), Call::Drop, drop);
 }
 
-kv::Command weigh(Place place) {
+kv::Command weigh(ChunkAddress place) {
     return kv::typed_call(group(group_number(place)), Call::Measure, place);
 }
 

@@ -23,7 +23,7 @@ enum class Call : int16_t {
 #include "facet/all/commands.def"
 };
 
-struct Place {
+struct ChunkAddress {
     uint64_t blob = 0, index = 0;
     // The number of groups over which the blob is spread. @files records it, and it is not sent.
     size_t groups = kv::kBulkGroupsLeast;
@@ -33,26 +33,28 @@ struct Place {
 // Requires: number < kv::kBulkGroupsMax.
 constexpr kv::Facet group(size_t number) { return kv::bulk_group(kv::Facet::Chunks, number); }
 // Returns the group that stores a chunk. Consecutive chunks go to consecutive groups.
-size_t group_number(Place place);
+size_t group_number(ChunkAddress place);
 constexpr uint64_t chunks_in(uint64_t bytes) { return (bytes + kChunkBytes - 1) / kChunkBytes; }
 
-// A stored chunk is its content, followed by a CRC-32C of its address (Place) and its content.
-Bytes seal(Place place, BytesBuilder content);
+// A stored chunk is its content, followed by a CRC-32C of its address (ChunkAddress) and its
+// content.
+Bytes seal(ChunkAddress place, BytesBuilder content);
 // Returns the content of a stored chunk, or nullopt if its checksum is wrong.
-std::optional<Bytes> unseal(Place place, const Bytes& stored);
+std::optional<Bytes> unseal(ChunkAddress place, const Bytes& stored);
 
 // Stores a chunk. The reply is OK, or nil if the blob accepts no more chunks.
-kv::Command put(Place place, Bytes stored);
-// The argument of a Get. Earlier releases know only its Place, and always send the whole chunk.
+kv::Command put(ChunkAddress place, Bytes stored);
+// The argument of a Get. Earlier releases know only its ChunkAddress, and always send the whole
+// chunk.
 struct Wanted {
     uint64_t blob = 0, index = 0;
     uint64_t offset = 0, bytes = 0;  // of a part of the content; 0 bytes stand for all
     WIRE_FIELDS(blob, index, offset, bytes)
 };
 // Reads a chunk, or a part of it. content_in() reads the reply.
-kv::Command get(Place place, ByteRange part = {});
+kv::Command get(ChunkAddress place, ByteRange part = {});
 // Returns the part that get() has asked for, or nullopt if the chunk is missing or damaged.
-std::optional<Bytes> content_in(const kv::Reply& reply, Place place, size_t chunk_bytes,
+std::optional<Bytes> content_in(const kv::Reply& reply, ChunkAddress place, size_t chunk_bytes,
                                 ByteRange part);
 
 // Deletes the chunks of blobs. The reply counts the leading blobs that have no chunk left here.

@@ -6,7 +6,7 @@
 namespace asterias::chunk {
 namespace {
 
-Bytes sealed(Place place, std::string_view content) {
+Bytes sealed(ChunkAddress place, std::string_view content) {
     BytesBuilder bytes;
     bytes.append(content);
     return seal(place, std::move(bytes));
@@ -51,7 +51,7 @@ TEST(Chunks, ASmallPartIsSentAloneUnlessTheLeaderIsOfAnEarlierRelease) {
         EXPECT_FALSE(content_in(reply, {7, 0}, 8, part)) << "the file expects a longer chunk";
     }
     EXPECT_FALSE(content_in(store.run(get({7, 1}, part)), {7, 1}, 7, part));
-    EXPECT_EQ(members::decode<Place>(get({7, 2}, part).values[0]).value().index, 2u);
+    EXPECT_EQ(members::decode<ChunkAddress>(get({7, 2}, part).values[0]).value().index, 2u);
 }
 
 TEST(Chunks, ADropDoesBoundedWorkAndSparesOtherBlobs) {

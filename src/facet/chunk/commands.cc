@@ -28,7 +28,7 @@ public:
     bool is_changed = false;
 };
 
-Reply put_chunk(Store& store, const Place& place) {
+Reply put_chunk(Store& store, const ChunkAddress& place) {
     const Bytes& stored = store.run().c.values.back();
     if (stored.size() <= kChecksumBytes ||
         stored.size() > kChunkBytes + kGrowthBytesMax + kChecksumBytes)
@@ -72,7 +72,7 @@ void raise_horizon(Store& store, uint64_t horizon) {
     // If tombstones remain, the next Drop resumes after the last removed one.
     store.head.horizon = marks.size() < kMarksOfStep
                              ? horizon
-                             : members::decode<Place>(marks.back().value).value().blob + 1;
+                             : members::decode<ChunkAddress>(marks.back().value).value().blob + 1;
 }
 
 // A range deletion frees disk space sooner, but many of them slow down the engine's reads.
@@ -97,7 +97,8 @@ Reply drop_blobs(Store& store, const Drop& drop) {
     size_t room = kDroppedMax;
     int64_t finished = 0;
     for (const uint64_t blob : drop.blobs) {
-        if (blob >= store.head.horizon) store.put_as(key_of(Table::Dropped, blob), Place{blob});
+        if (blob >= store.head.horizon)
+            store.put_as(key_of(Table::Dropped, blob), ChunkAddress{blob});
         const auto sizes = store.with_prefix(key_of(Table::Size, blob), room + 1);
         remove_chunks(store, std::span(sizes).first(std::min(sizes.size(), room)));
         if (sizes.size() > room) break;
@@ -108,7 +109,7 @@ Reply drop_blobs(Store& store, const Drop& drop) {
     return Reply::number(finished);
 }
 
-Reply weigh_blob(Store& store, const Place& place) {
+Reply weigh_blob(Store& store, const ChunkAddress& place) {
     int64_t bytes = 0;
     for (const kv::Pair& size : store.with_prefix(key_of(Table::Size, place.blob), SIZE_MAX))
         bytes += static_cast<int64_t>(members::decode<Size>(size.value).value().bytes);
@@ -122,7 +123,7 @@ std::optional<Present> present_in(const kv::Item& item) {
     if (item.space != kv::Space::Elements || key.size() != 1 + 2 * sizeof(uint64_t) ||
         key[0] != std::to_underlying(Table::Size))
         return std::nullopt;
-    const Place place{from_big_endian(key.substr(1, 8)), from_big_endian(key.substr(9))};
+    const ChunkAddress place{from_big_endian(key.substr(1, 8)), from_big_endian(key.substr(9))};
     return Present{place, members::decode<Size>(item.value).value_or(Size()).bytes};
 }
 

@@ -11,10 +11,10 @@ enum class Table : char { Chunk = 'c', Dropped = 'd', Size = 's' };
 
 // The reply is the number of bytes that the group of this chunk has of the whole blob. A leader of
 // version 0.2 answers as to measure().
-kv::Command weigh(Place place);
+kv::Command weigh(ChunkAddress place);
 
 struct Present {
-    Place place;
+    ChunkAddress place;
     uint64_t bytes = 0;
 };
 // The chunk whose size this item of a backup of a group states, if any.

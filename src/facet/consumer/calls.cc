@@ -80,6 +80,6 @@ kv::Command renewal_of_log() {
                              Bytes::copy(key_of(Table::Log)));
 }
 
-std::string bell_of(std::string_view group) { return std::string("g").append(group); }
+std::string notification_key_of(std::string_view group) { return std::string("g").append(group); }
 
 }  // namespace asterias::consumer

@@ -503,8 +503,8 @@ kv::Command deletion_of_offsets(std::string_view topic, uint64_t topic_id);
 kv::Command renewal_of(const Sender& sender);
 
 // Names the notification sent when a group changes phase or loses a member that may be waiting.
-std::string bell_of(std::string_view group);
+std::string notification_key_of(std::string_view group);
 // This notification is repeated as long as a decided transaction is incomplete.
-inline constexpr std::string_view kDecidedBell = "d";
+inline constexpr std::string_view kDecidedNotification = "d";
 
 }  // namespace asterias::consumer

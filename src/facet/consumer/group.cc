@@ -297,7 +297,7 @@ void Group::set_phase(Phase phase) {
     has_settled_ = phase == Phase::Stable || phase == Phase::Empty;
     if (phase == Phase::Empty || phase == Phase::Vacant) record.emptied_ms = store_.now_ms();
     kv::Run& run = store_.run();
-    kv::ring(run, bell_of(name_));
+    kv::ring(run, notification_key_of(name_));
     if (phase == Phase::Joining || phase == Phase::Assigning)
         kv::begin_lease(run, key_of(Table::Group, name_), record.rebalance_ms);
     else
@@ -362,7 +362,7 @@ void Group::erase(const Member& member) {
     store_.remove(key(Table::Share, member.id));
     if (!member.instance.empty()) store_.remove(key(Table::Instance, member.instance));
     kv::end_lease(store_.run(), key(Table::Member, member.id));
-    if (has_joined(member)) kv::ring(store_.run(), bell_of(name_));
+    if (has_joined(member)) kv::ring(store_.run(), notification_key_of(name_));
 }
 
 void Group::expel(const Member& member) {

@@ -12,7 +12,7 @@ inline constexpr int64_t kLogKeptMs = 86'400'000;
 
 // This notification is sent when the log grows. It is the one that the readers of a topic with the
 // name __consumer_offsets wait for.
-inline constexpr std::string_view kLogBell = "t__consumer_offsets";
+inline constexpr std::string_view kLogNotification = "t__consumer_offsets";
 
 // Starts the log, and adds some of the existing groups and offsets to it.
 struct StartLog {

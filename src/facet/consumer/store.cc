@@ -26,7 +26,7 @@ Store::Store(kv::Run& run) : FacetStore(run), head(members::decode<Head>(stored_
 void Store::finish() {
     if (writes() == 0 && head == head_before_) return;
     if (is_upgraded()) set_sweep_timer();
-    if (head.log.end != head_before_.log.end) kv::ring(run(), kLogBell);
+    if (head.log.end != head_before_.log.end) kv::ring(run(), kLogNotification);
     store_head(members::encode(head));
 }
 

@@ -263,7 +263,7 @@ void on_transaction_timer(Store& store, const std::string& transactional_id) {
         kv::end_lease(store.run(), key_of(Table::Transaction, transactional_id));
         if (!record.is_filed) transaction.forget();
     }
-    if (record.marking) kv::ring(store.run(), kDecidedBell);
+    if (record.marking) kv::ring(store.run(), kDecidedNotification);
 }
 
 void expire_transactional_id(Store& store, const std::string& transactional_id) {

@@ -47,7 +47,7 @@ void add_to_outbox(Store& store, const std::string& name, Bytes message) {
     auto outbox = store.get_as<Outbox>(key);
     if (!outbox) {
         outbox = Outbox{name, store.new_id()};
-        store.ring_chores();
+        store.notify_collector();
     }
     store.put_as(arrival_key(*outbox, outbox->end++), Arrival{store.now_ms(), std::move(message)});
     store.put_as(key, *outbox);

@@ -10,7 +10,7 @@ void add_garbage(Store& store, const Extent& extent) {
     store.put_as(key_of(Table::Garbage, garbage.number), garbage);
     if (store.head.totals.garbage++ > 0) return;
     store.head.garbage_from = garbage.number;
-    store.ring_chores();
+    store.notify_collector();
 }
 
 void close_blob(Store& store, uint64_t blob) {
@@ -25,7 +25,7 @@ kv::Striping striping_of(Store& store) {
     return store.get_as<kv::Striping>(key_of(Table::Striping)).value_or(kv::Striping());
 }
 
-Outcome<Opened> open_blob(Store& store, const OpenBlob& call) {
+FileOutcome<Opened> open_blob(Store& store, const OpenBlob& call) {
     if (call.groups > kv::kBulkGroupsMax) return refuse(Refusal::Invalid);
     const uint64_t blob = store.new_id(), era = store.run().context.era;
     store.put_as(key_of(Table::Open, blob), Open{era});
@@ -36,7 +36,7 @@ Outcome<Opened> open_blob(Store& store, const OpenBlob& call) {
     return Opened{.blob = blob, .striping = std::move(striping)};
 }
 
-Outcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call) {
+FileOutcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call) {
     if (store.get(key_of(Table::Open, call.blob))) {
         close_blob(store, call.blob);
         add_garbage(store, {call.blob});
@@ -44,7 +44,7 @@ Outcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call) {
     return Nothing();
 }
 
-Outcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call) {
+FileOutcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call) {
     if (call.numbers.size() > kGarbagePage) return refuse(Refusal::Invalid);
     for (const uint64_t number : call.numbers) {
         if (!store.get(key_of(Table::Garbage, number))) continue;
@@ -61,7 +61,7 @@ std::optional<Held> held(Store& store, uint64_t blob) {
     return blob == 0 ? std::nullopt : store.get_as<Held>(key_of(Table::Held, blob));
 }
 
-Outcome<Nothing> seal(Store& store, const Extent& extent) {
+FileOutcome<Nothing> seal(Store& store, const Extent& extent) {
     if ((extent.blob == 0) != (extent.bytes == 0)) return refuse(Refusal::Invalid);
     if (extent.blob == 0) return Nothing();
     const auto open = store.get_as<Open>(key_of(Table::Open, extent.blob));

@@ -5,16 +5,16 @@
 
 namespace asterias::file {
 
-Outcome<Opened> open_blob(Store& store, const OpenBlob& call);
-Outcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call);
-Outcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call);
+FileOutcome<Opened> open_blob(Store& store, const OpenBlob& call);
+FileOutcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call);
+FileOutcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call);
 
 // Returns the numbers of groups of all blobs.
 kv::Striping striping_of(Store& store);
 // Returns the record of a blob that a commit has sealed and that is not yet garbage.
 std::optional<Held> held(Store& store, uint64_t blob);
 // Gives an open blob its first reference, unless the extent is empty. Refusals: Expired, Invalid.
-Outcome<Nothing> seal(Store& store, const Extent& extent);
+FileOutcome<Nothing> seal(Store& store, const Extent& extent);
 void hold(Store& store, const Extent& extent);
 // Drops one reference to a blob. The blob becomes garbage when its last reference is dropped.
 void release(Store& store, const Extent& extent);

@@ -51,7 +51,7 @@ std::optional<std::string> folded(std::string_view prefix, std::string_view deli
     return std::string(key.substr(0, at + delimiter.size()));
 }
 
-Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call) {
+FileOutcome<Nothing> make_bucket(Store& store, const MakeBucket& call) {
     if (!is_bucket_name(call.bucket)) return refuse(Refusal::BadBucketName);
     if (store.bucket(call.bucket)) return refuse(Refusal::BucketExists);
     if (store.head.totals.buckets >= kBucketsMax) return refuse(Refusal::TooManyBuckets);
@@ -70,7 +70,7 @@ Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call) {
     return Nothing();
 }
 
-Outcome<Count> set_arrivals(Store& store, const SetArrivals& call) {
+FileOutcome<Count> set_arrivals(Store& store, const SetArrivals& call) {
     std::vector<ArrivalRule>& rules = TRY(store.bucket(call.bucket))->shown.arrivals;
     if (call.rule.prefix.size() > kKeyBytesMax) return refuse(Refusal::BadKey);
     if (call.rule.queue.size() > kKeyBytesMax) return refuse(Refusal::Invalid);
@@ -83,7 +83,7 @@ Outcome<Count> set_arrivals(Store& store, const SetArrivals& call) {
     return Count{earlier};
 }
 
-Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
+FileOutcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
     StoredBucket* bucket = TRY(store.bucket(call.bucket));
     if (bucket->shown.objects > 0 || bucket->versioning.history != History())
         return refuse(Refusal::BucketNotEmpty);
@@ -96,12 +96,12 @@ Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
     return Nothing();
 }
 
-Outcome<FoundBucket> find_bucket(Store& store, const FindBucket& call) {
+FileOutcome<FoundBucket> find_bucket(Store& store, const FindBucket& call) {
     const StoredBucket* bucket = TRY(store.bucket(call.bucket));
     return FoundBucket{bucket->shown, bucket->versioning};
 }
 
-Outcome<Nothing> set_document(Store& store, const SetDocument& call) {
+FileOutcome<Nothing> set_document(Store& store, const SetDocument& call) {
     StoredBucket* bucket = TRY(store.bucket(call.bucket));
     const std::string key = key_of(Table::Documents, bucket->id);
     Settings settings = store.get_as<Settings>(key).value_or(Settings());
@@ -115,13 +115,13 @@ Outcome<Nothing> set_document(Store& store, const SetDocument& call) {
     return Nothing();
 }
 
-Outcome<Settings> read_settings(Store& store, const ReadSettings& call) {
+FileOutcome<Settings> read_settings(Store& store, const ReadSettings& call) {
     const auto bucket = store.bucket(call.bucket);
     if (!bucket) return Settings();
     return store.get_as<Settings>(key_of(Table::Documents, (*bucket)->id)).value_or(Settings());
 }
 
-Outcome<Nothing> check_premise(Store& store) {
+FileOutcome<Nothing> check_premise(Store& store) {
     const auto& values = store.run().c.values;
     if (values.size() < 2) return Nothing();
     const auto premise = members::decode<Premise>(values[1]);
@@ -131,7 +131,7 @@ Outcome<Nothing> check_premise(Store& store) {
     return Nothing();
 }
 
-Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {
+FileOutcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {
     const auto found = store.page(key_of(Table::Bucket), key_of(Table::Bucket, call.after),
                                   std::min<uint64_t>(call.count, kListedMax));
     Buckets page{shown_page<StoredBucket>(found, [](const kv::Pair& pair) { return pair.value; })};
@@ -143,7 +143,7 @@ Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {
 
 // A common prefix costs one search, however many keys it has. After each common prefix the batch
 // size starts small again, so that few records are read in vain.
-Outcome<Listing> list_objects(Store& store, const List& call) {
+FileOutcome<Listing> list_objects(Store& store, const List& call) {
     constexpr size_t kFirstStep = 2;
     TRY(store.bucket(call.bucket));
     const size_t count = std::min<uint64_t>(call.count, kListedMax);

@@ -26,15 +26,15 @@ auto shown_page(const kv::Page<kv::Pair>& found, auto record_of) {
 std::optional<std::string> folded(std::string_view prefix, std::string_view delimiter,
                                   std::string_view key);
 
-Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call);
-Outcome<Count> set_arrivals(Store& store, const SetArrivals& call);
-Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call);
-Outcome<FoundBucket> find_bucket(Store& store, const FindBucket& call);
-Outcome<Nothing> set_document(Store& store, const SetDocument& call);
-Outcome<Settings> read_settings(Store& store, const ReadSettings& call);
+FileOutcome<Nothing> make_bucket(Store& store, const MakeBucket& call);
+FileOutcome<Count> set_arrivals(Store& store, const SetArrivals& call);
+FileOutcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call);
+FileOutcome<FoundBucket> find_bucket(Store& store, const FindBucket& call);
+FileOutcome<Nothing> set_document(Store& store, const SetDocument& call);
+FileOutcome<Settings> read_settings(Store& store, const ReadSettings& call);
 // Checks the Premise of the running call, if it has one.
-Outcome<Nothing> check_premise(Store& store);
-Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call);
-Outcome<Listing> list_objects(Store& store, const List& call);
+FileOutcome<Nothing> check_premise(Store& store);
+FileOutcome<Buckets> list_buckets(Store& store, const ListBuckets& call);
+FileOutcome<Listing> list_objects(Store& store, const List& call);
 
 }  // namespace asterias::file

@@ -79,7 +79,7 @@ struct Failure {
     std::string_view sentence() const { return std::string_view(text).substr(text.find(' ') + 1); }
 };
 template <typename T>
-using Outcome = std::expected<T, Failure>;  // works with TRY and CO_TRY
+using FileOutcome = std::expected<T, Failure>;  // works with TRY and CO_TRY
 Failure failure_of(Refusal why);
 
 // A name has lower-case letters, digits, '.', '-' and '_', and begins with a letter or a digit.
@@ -507,7 +507,7 @@ struct AbortMultipart {
     uint64_t id = 0;
     WIRE_FIELDS(path, id)
 };
-struct Parts {
+struct PartListing {
     Multipart upload{};
     std::vector<Part> parts{};
     bool has_more = false;
@@ -516,7 +516,7 @@ struct Parts {
 };
 struct ListParts {
     static constexpr Call kCall = Call::ListParts;
-    using Answer = Parts;
+    using Answer = PartListing;
     Path path{};
     uint64_t id = 0;
     uint32_t after = 0;
@@ -567,7 +567,7 @@ auto command_of(const Question& question) {
 // Decodes a failed reply, which is either an Integer with a Refusal or an error of the cluster.
 Failure failure_in(const kv::Reply& reply);
 template <typename Answer>
-Outcome<Answer> read(const kv::Reply& reply) {
+FileOutcome<Answer> read(const kv::Reply& reply) {
     if (auto answer = kv::answer_in<Answer>(reply)) return std::move(*answer);
     return std::unexpected(failure_in(reply));
 }

@@ -11,7 +11,7 @@ namespace asterias::file {
 
 // This notification is sent when the garbage list or an outbox gets its first item, and when a
 // bucket gets lifecycle rules.
-inline constexpr std::string_view kChoresBell = "chores";
+inline constexpr std::string_view kCollectorNotification = "chores";
 inline constexpr size_t kGarbagePage = 256;
 inline constexpr size_t kArrivalsPage = 128;
 
@@ -54,7 +54,7 @@ struct Outbox {
     uint64_t first = 0, end = 0;
     WIRE_FIELDS(queue, id, first, end)
 };
-struct Chores {
+struct PendingWork {
     Totals totals{};
     std::vector<Garbage> garbage{};  // the oldest entries of the garbage list
     uint64_t horizon = 0;            // no blob with a lower ID accepts further chunks
@@ -67,7 +67,7 @@ struct Chores {
 };
 struct ReadChores {
     static constexpr Call kCall = Call::ReadChores;
-    using Answer = Chores;
+    using Answer = PendingWork;
     std::string after_queue{};
     std::vector<std::string> skipped{};  // sorted names of outboxes; version 0.2 ignores them
     WIRE_FIELDS(after_queue, skipped)

@@ -15,22 +15,23 @@ namespace {
 
 using kv::Reply;
 
-Outcome<Chores> read_chores(Store& store, const ReadChores& call) {
-    Chores chores{store.head.totals, oldest_garbage(store, kGarbagePage), horizon(store)};
-    if (!chores.garbage.empty()) chores.striping = striping_of(store);
+FileOutcome<PendingWork> read_chores(Store& store, const ReadChores& call) {
+    PendingWork pending_work{store.head.totals, oldest_garbage(store, kGarbagePage),
+                             horizon(store)};
+    if (!pending_work.garbage.empty()) pending_work.striping = striping_of(store);
     for (const Outbox& outbox : outboxes(store, call.after_queue, call.skipped.size() + 1)) {
         if (std::ranges::binary_search(call.skipped, outbox.queue)) continue;
-        chores.outbox = outbox;
+        pending_work.outbox = outbox;
         for (uint64_t at = outbox.first; at < std::min(outbox.end, outbox.first + kArrivalsPage);
              ++at)
-            chores.messages.push_back(arrival_in(store, outbox, at).message);
+            pending_work.messages.push_back(arrival_in(store, outbox, at).message);
         break;
     }
-    chores.lifecycle_wait_ms = lifecycle_wait_ms(store);
-    return chores;
+    pending_work.lifecycle_wait_ms = lifecycle_wait_ms(store);
+    return pending_work;
 }
 
-Outcome<Surveyed> take_survey(Store& store, const Survey&) {
+FileOutcome<Surveyed> take_survey(Store& store, const Survey&) {
     Surveyed found{
         .totals = store.head.totals, .now_ms = store.now_ms(), .history = store.head.history};
     found.paused_lifecycles = store.head.paused_lifecycles;

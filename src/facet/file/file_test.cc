@@ -142,13 +142,13 @@ TEST_F(Objects, AnArrivalIsTakenOnce) {
     const Entry entry = ask(Commit{{"b", "in/a\"\n"}, "tag", {}, {}, Bytes::literal("xy")}).value();
     put("tmp/b", "x");
     ask(Rename{{"b", "tmp/"}, {"b", "in/c/"}, true}).value();
-    const Chores chores = ask(ReadChores()).value();
-    ASSERT_EQ(chores.messages.size(), 2u);
-    EXPECT_EQ(chores.messages[0].str(),
+    const PendingWork pending_work = ask(ReadChores()).value();
+    ASSERT_EQ(pending_work.messages.size(), 2u);
+    EXPECT_EQ(pending_work.messages[0].str(),
               R"({"bucket":"b","key":"in/a\"\n","bytes":2,"etag":"tag","version":")" +
                   std::to_string(entry.version) + R"(","time_ms":1000})");
     EXPECT_EQ(ask(Survey())->arrival_queue, "q");
-    const kv::Command take = command_of(TakeArrivals{chores.outbox, 2});
+    const kv::Command take = command_of(TakeArrivals{pending_work.outbox, 2});
     EXPECT_EQ(run(take).kind, kv::Reply::Kind::Bulk);
     put("in/d", "x");
     put("in/e", "x");

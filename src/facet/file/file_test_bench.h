@@ -15,7 +15,7 @@ struct Bench {
 
     kv::Reply run(const kv::Command& command) { return stores[command.facet].run(command); }
     template <typename Question>
-    Outcome<typename Question::Answer> ask(const Question& question) {
+    FileOutcome<typename Question::Answer> ask(const Question& question) {
         return read<typename Question::Answer>(run(command_of(question)));
     }
     // Returns the refusal, or nullopt if the call succeeds.
@@ -28,7 +28,7 @@ struct Bench {
     // Writes the content as an open blob with one chunk.
     Extent write(std::string_view content) {
         const Opened opened = ask(OpenBlob()).value();
-        const chunk::Place place{opened.blob, 0, opened.striping.groups_of(opened.blob)};
+        const chunk::ChunkAddress place{opened.blob, 0, opened.striping.groups_of(opened.blob)};
         BytesBuilder bytes;
         bytes.append(content);
         run(chunk::put(place, chunk::seal(place, std::move(bytes))));
@@ -68,10 +68,11 @@ struct Bench {
         return steps;
     }
     void collect() {
-        for (Chores chores; !(chores = ask(ReadChores()).value()).garbage.empty();) {
-            chunk::Drop drop{.horizon = chores.horizon};
+        for (PendingWork pending_work;
+             !(pending_work = ask(ReadChores()).value()).garbage.empty();) {
+            chunk::Drop drop{.horizon = pending_work.horizon};
             ForgetGarbage forget;
-            for (const Garbage& garbage : chores.garbage) {
+            for (const Garbage& garbage : pending_work.garbage) {
                 drop.blobs.push_back(garbage.extent.blob);
                 forget.numbers.push_back(garbage.number);
             }

@@ -13,7 +13,8 @@ bool has_key_under(Store& store, const Path& prefix, std::string_view from = {})
 
 }  // namespace
 
-Outcome<Nothing> check_folders(Store& store, const std::string& bucket, const Folders& folders) {
+FileOutcome<Nothing> check_folders(Store& store, const std::string& bucket,
+                                   const Folders& folders) {
     for (const std::string& key : folders.absent)
         TRY(find_if(store, {bucket, key}, {.is_absent = true}));
     const Path childless{bucket, folders.childless};

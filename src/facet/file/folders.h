@@ -6,7 +6,7 @@
 namespace asterias::file {
 
 // Checks all but `kept`. Call it before the first write.
-Outcome<Nothing> check_folders(Store& store, const std::string& bucket, const Folders& folders);
+FileOutcome<Nothing> check_folders(Store& store, const std::string& bucket, const Folders& folders);
 // Stores an empty object under the marker's key if no key begins with it. An empty key is skipped.
 void keep_folder(Store& store, const Path& marker);
 

@@ -20,7 +20,7 @@ std::string upload_name(uint64_t bucket_id, std::string_view key, uint64_t id) {
 
 std::string part_key(uint64_t id, uint64_t number) { return key_of(Table::Part, id, number); }
 
-Outcome<StoredUpload> find_upload(Store& store, const Path& path, uint64_t id) {
+FileOutcome<StoredUpload> find_upload(Store& store, const Path& path, uint64_t id) {
     const StoredBucket* bucket = TRY(store.bucket(path.bucket));
     auto upload = store.get_as<StoredUpload>(key_of(Table::Upload, id));
     if (!upload || upload->bucket_id != bucket->id || upload->shown.key != path.key)
@@ -49,7 +49,7 @@ void end_upload(Store& store, const StoredUpload& upload) {
     --store.head.totals.multiparts;
 }
 
-Outcome<Nothing> commit_part(Store& store, const CommitPart& call, const Part& part) {
+FileOutcome<Nothing> commit_part(Store& store, const CommitPart& call, const Part& part) {
     TRY(find_upload(store, call.path, call.id));
     if (part.number < 1 || part.number > kPartsMax) return refuse(Refusal::BadPart);
     if (part.etag.size() > kTagBytesMax || part.checksum.size() > kTagBytesMax)
@@ -63,7 +63,7 @@ Outcome<Nothing> commit_part(Store& store, const CommitPart& call, const Part& p
 }
 
 // Returns a manifest without headers.
-Outcome<Manifest> join_parts(Store& store, const CompleteMultipart& call) {
+FileOutcome<Manifest> join_parts(Store& store, const CompleteMultipart& call) {
     using Named = CompleteMultipart::Named;
     if (call.parts.empty()) return refuse(Refusal::BadPart);
     if (std::ranges::adjacent_find(call.parts, std::greater_equal(), &Named::number) !=
@@ -104,7 +104,7 @@ std::string upload_prefix(uint64_t bucket_id, std::string_view key) {
     return text;
 }
 
-Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call) {
+FileOutcome<Count> begin_multipart(Store& store, const BeginMultipart& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.owner));
     // The default retention counts from the completion, so the result is not stored.
     TRY(attributes_in(store, *bucket, call.attributes));
@@ -120,7 +120,7 @@ Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call) {
 }
 
 // As in commit_object(), a retry returns the first result, and a refusal discards the blob.
-Outcome<Part> add_part(Store& store, const CommitPart& call) {
+FileOutcome<Part> add_part(Store& store, const CommitPart& call) {
     Part part = call.part;
     const auto earlier = held(store, part.extent.blob);
     part.modified_ms = earlier ? earlier->committed_ms : store.stamp_ms();
@@ -132,7 +132,7 @@ Outcome<Part> add_part(Store& store, const CommitPart& call) {
     return part;
 }
 
-Outcome<Written> complete_multipart(Store& store, const CompleteMultipart& call) {
+FileOutcome<Written> complete_multipart(Store& store, const CompleteMultipart& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
     if (auto done = store.get_as<Name>(key_of(call.path)); done && done->entry.version == call.id) {
         if (!has_made(store, call, done->entry)) return refuse(Refusal::NoMultipart);
@@ -161,22 +161,22 @@ Outcome<Written> complete_multipart(Store& store, const CompleteMultipart& call)
     return publish(store, *bucket, old, object, EventKind::Completion);
 }
 
-Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call) {
+FileOutcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call) {
     end_upload(store, TRY(find_upload(store, call.path, call.id)));
     return Nothing();
 }
 
-Outcome<Parts> list_parts(Store& store, const ListParts& call) {
+FileOutcome<PartListing> list_parts(Store& store, const ListParts& call) {
     const size_t count = std::min<uint64_t>(call.count, kPartsMax);
     StoredUpload upload = TRY(find_upload(store, call.path, call.id));
-    Parts page{.upload = std::move(upload.shown), .acl = std::move(upload.attributes.acl)};
+    PartListing page{.upload = std::move(upload.shown), .acl = std::move(upload.attributes.acl)};
     page.parts = parts_of(store, call.id, uint64_t{call.after} + 1, count + 1);
     page.has_more = page.parts.size() > count;
     if (page.has_more) page.parts.pop_back();
     return page;
 }
 
-Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call) {
+FileOutcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call) {
     const uint64_t bucket_id = TRY(store.bucket(call.bucket))->id;
     const auto found = store.page(
         upload_prefix(bucket_id, call.prefix),

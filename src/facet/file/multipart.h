@@ -6,12 +6,12 @@
 
 namespace asterias::file {
 
-Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call);
-Outcome<Part> add_part(Store& store, const CommitPart& call);
-Outcome<Written> complete_multipart(Store& store, const CompleteMultipart& call);
-Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call);
-Outcome<Parts> list_parts(Store& store, const ListParts& call);
-Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call);
+FileOutcome<Count> begin_multipart(Store& store, const BeginMultipart& call);
+FileOutcome<Part> add_part(Store& store, const CommitPart& call);
+FileOutcome<Written> complete_multipart(Store& store, const CompleteMultipart& call);
+FileOutcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call);
+FileOutcome<PartListing> list_parts(Store& store, const ListParts& call);
+FileOutcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call);
 
 // Returns how the storage keys in Table::UploadName begin for all keys that begin with `key`.
 std::string upload_prefix(uint64_t bucket_id, std::string_view key);

@@ -15,7 +15,7 @@
 namespace asterias::file {
 namespace {
 
-Outcome<Nothing> check_condition(const Entry& entry, const Condition& condition) {
+FileOutcome<Nothing> check_condition(const Entry& entry, const Condition& condition) {
     if (condition.is_absent || condition.other_etag == entry.etag) return refuse(Refusal::Exists);
     if ((!condition.etag.empty() && condition.etag != entry.etag) ||
         (condition.version != 0 && condition.version != entry.version))
@@ -37,7 +37,7 @@ uint64_t bytes_in(const Commit& call) {
     return inline_bytes(call.headers, call.content) + call.extent.bytes;
 }
 
-Outcome<Written> commit(Store& store, const Commit& call) {
+FileOutcome<Written> commit(Store& store, const Commit& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
     const bool has_blob = call.extent.blob != 0;
     if (has_blob ? !call.content.empty() : bytes_in(call) > kUnchunkedBytesMax)
@@ -98,7 +98,7 @@ bool is_nearly_too_large(const Store& store, size_t removed_key_bytes) {
            kv::kEffectsBytesMax - kReserveBytes;
 }
 
-Outcome<std::vector<Found>> sources_of(Store& store, const Rename& call) {
+FileOutcome<std::vector<Found>> sources_of(Store& store, const Rename& call) {
     if (!call.is_prefix) {
         const auto one = TRY(find_if(store, call.from, {.is_present = true}));
         TRY(find_if(store, call.to, {.is_absent = !call.replaces}));
@@ -116,8 +116,8 @@ Outcome<std::vector<Found>> sources_of(Store& store, const Rename& call) {
 
 }  // namespace
 
-Outcome<StoredBucket*> check_target(Store& store, const Path& path,
-                                    const std::vector<Header>& headers, std::string_view etag) {
+FileOutcome<StoredBucket*> check_target(Store& store, const Path& path,
+                                        const std::vector<Header>& headers, std::string_view etag) {
     constexpr size_t kBytesOfHeader = 4;  // added per header, so that empty headers count too
     StoredBucket* bucket = TRY(store.bucket(path.bucket));
     if (!is_key(path.key)) return refuse(Refusal::BadKey);
@@ -129,7 +129,8 @@ Outcome<StoredBucket*> check_target(Store& store, const Path& path,
     return bucket;
 }
 
-Outcome<std::optional<Name>> find_if(Store& store, const Path& path, const Condition& condition) {
+FileOutcome<std::optional<Name>> find_if(Store& store, const Path& path,
+                                         const Condition& condition) {
     auto name = is_key(path.key) ? store.get_as<Name>(key_of(path)) : std::nullopt;
     if (!name) {
         if (condition.is_present || !condition.etag.empty() || condition.version != 0)
@@ -140,8 +141,8 @@ Outcome<std::optional<Name>> find_if(Store& store, const Path& path, const Condi
     return name;
 }
 
-Outcome<Name> find_object(Store& store, const StoredBucket& bucket, const std::string& key,
-                          VersionId id, const Condition& condition) {
+FileOutcome<Name> find_object(Store& store, const StoredBucket& bucket, const std::string& key,
+                              VersionId id, const Condition& condition) {
     auto name = find_version(store, bucket, key, id);
     if (id == kLatest && (!name || name->is_marker)) return refuse(Refusal::NoObject);
     if (!name) return refuse(Refusal::NoVersion);
@@ -181,7 +182,7 @@ void end_grace(Store& store, uint64_t version) {
     --store.head.totals.retired;
 }
 
-Outcome<Object> stat_object(Store& store, const Stat& call) {
+FileOutcome<Object> stat_object(Store& store, const Stat& call) {
     const StoredBucket& bucket = *TRY(store.bucket(call.path.bucket));
     const std::string& key = call.path.key;
     const auto name = find_object(store, bucket, key, call.version_id, {});
@@ -201,7 +202,7 @@ Outcome<Object> stat_object(Store& store, const Stat& call) {
 }
 
 // A final refusal discards the blob, so that an earlier attempt in flight cannot succeed later.
-Outcome<Written> commit_object(Store& store, const Commit& call) {
+FileOutcome<Written> commit_object(Store& store, const Commit& call) {
     const uint64_t blob = call.extent.blob;
     if (const auto earlier = held(store, blob))
         return Written{{call.path.key, blob, bytes_in(call), earlier->committed_ms,
@@ -213,7 +214,7 @@ Outcome<Written> commit_object(Store& store, const Commit& call) {
     return written;
 }
 
-Outcome<Written> copy_object(Store& store, const Copy& call) {
+FileOutcome<Written> copy_object(Store& store, const Copy& call) {
     const StoredBucket& from = *TRY(store.bucket(call.from.bucket));
     const Name source =
         TRY(find_object(store, from, call.from.key, call.version_id, call.of_source));
@@ -231,7 +232,7 @@ Outcome<Written> copy_object(Store& store, const Copy& call) {
     return publish(store, *bucket, old, object, EventKind::Copy);
 }
 
-Outcome<Count> rename_objects(Store& store, const Rename& call) {
+FileOutcome<Count> rename_objects(Store& store, const Rename& call) {
     StoredBucket& from = *TRY(store.bucket(call.from.bucket));
     StoredBucket& to = *TRY(store.bucket(call.to.bucket));
     const std::vector<Found> sources = TRY(sources_of(store, call));
@@ -260,7 +261,7 @@ Outcome<Count> rename_objects(Store& store, const Rename& call) {
     return Count{sources.size()};
 }
 
-Outcome<Count> remove_objects(Store& store, const Remove& call) {
+FileOutcome<Count> remove_objects(Store& store, const Remove& call) {
     StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     if (call.keys.size() > kListedMax) return refuse(Refusal::Invalid);
     TRY(check_folders(store, call.bucket, call.folders));
@@ -274,7 +275,7 @@ Outcome<Count> remove_objects(Store& store, const Remove& call) {
     return Count{found.size()};
 }
 
-Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call) {
+FileOutcome<Count> remove_prefix(Store& store, const RemovePrefix& call) {
     StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     const size_t count = std::clamp<uint64_t>(call.count, 1, kRenamedMax);
     const std::vector<Found> found = names_under(store, {call.bucket, call.prefix}, count + 1);

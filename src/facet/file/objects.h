@@ -6,21 +6,22 @@
 
 namespace asterias::file {
 
-Outcome<Object> stat_object(Store& store, const Stat& call);
-Outcome<Written> commit_object(Store& store, const Commit& call);
-Outcome<Written> copy_object(Store& store, const Copy& call);
-Outcome<Count> rename_objects(Store& store, const Rename& call);
-Outcome<Count> remove_objects(Store& store, const Remove& call);
-Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call);
+FileOutcome<Object> stat_object(Store& store, const Stat& call);
+FileOutcome<Written> commit_object(Store& store, const Commit& call);
+FileOutcome<Written> copy_object(Store& store, const Copy& call);
+FileOutcome<Count> rename_objects(Store& store, const Rename& call);
+FileOutcome<Count> remove_objects(Store& store, const Remove& call);
+FileOutcome<Count> remove_prefix(Store& store, const RemovePrefix& call);
 
 // Checks the key, the headers and the ETag of a new object, and finds its bucket.
-Outcome<StoredBucket*> check_target(Store& store, const Path& path,
-                                    const std::vector<Header>& headers, std::string_view etag);
+FileOutcome<StoredBucket*> check_target(Store& store, const Path& path,
+                                        const std::vector<Header>& headers, std::string_view etag);
 // Returns the object at the path, if any, or a refusal if the condition does not hold.
-Outcome<std::optional<Name>> find_if(Store& store, const Path& path, const Condition& condition);
+FileOutcome<std::optional<Name>> find_if(Store& store, const Path& path,
+                                         const Condition& condition);
 // Returns the object with this ID, or the current one, if it exists and the condition holds for it.
-Outcome<Name> find_object(Store& store, const StoredBucket& bucket, const std::string& key,
-                          VersionId id, const Condition& condition);
+FileOutcome<Name> find_object(Store& store, const StoredBucket& bucket, const std::string& key,
+                              VersionId id, const Condition& condition);
 // Returns `given`, or an ETag derived from the ID if `given` is empty.
 std::string etag_or_own(std::string_view given, uint64_t id);
 // Stores the object as the successor of `old`. Requires: the manifest already holds references to

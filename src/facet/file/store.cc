@@ -9,7 +9,7 @@ Store::Store(kv::Run& run) : FacetStore(run), head(members::decode<Head>(stored_
 void Store::finish() {
     buckets_.write_back(*this);
     if (writes() > 0) store_head(members::encode(head));
-    if (rings_) kv::ring(run(), kChoresBell);
+    if (rings_) kv::ring(run(), kCollectorNotification);
 }
 
 int64_t Store::surely_passed_ms() const {
@@ -27,7 +27,7 @@ uint64_t Store::new_id() {
     return head.last_id = std::max(head.last_id + 1, run().context.commit_time.value);
 }
 
-Outcome<StoredBucket*> Store::bucket(const std::string& name) {
+FileOutcome<StoredBucket*> Store::bucket(const std::string& name) {
     if (is_bucket_name(name))
         if (StoredBucket* found = buckets_.find(*this, key_of(Table::Bucket, name))) return found;
     return refuse(Refusal::NoBucket);

@@ -29,12 +29,12 @@ public:
     // Returns an ID above all earlier ones, including those from before a drop or a restore.
     uint64_t new_id();
     // The pointer stays valid during the command, and finish() writes any changes to the bucket.
-    Outcome<StoredBucket*> bucket(const std::string& name);
+    FileOutcome<StoredBucket*> bucket(const std::string& name);
     // Deletes the record of a bucket. Its pointer becomes invalid.
     void remove_bucket(const std::string& name) {
         buckets_.load(*this, key_of(Table::Bucket, name)).reset();
     }
-    void ring_chores() { rings_ = true; }
+    void notify_collector() { rings_ = true; }
 
     Head head;
     bool is_expiring = false;  // removals are reported as the work of a lifecycle rule

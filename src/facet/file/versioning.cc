@@ -22,7 +22,7 @@ bool extends(const Retention& next, const Retention& old) {
     return next.mode == old.mode && next.until_ms >= old.until_ms;
 }
 
-Outcome<Nothing> check_labels(const Tags& tags, std::string_view acl) {
+FileOutcome<Nothing> check_labels(const Tags& tags, std::string_view acl) {
     size_t bytes = 0;
     for (const Header& tag : tags)
         bytes += 1 + tag.name.size() + tag.value.size();
@@ -177,14 +177,14 @@ bool is_retained(const Store& store, const Retention& retention, bool bypasses) 
     return retention.until_ms > store.surely_passed_ms();
 }
 
-Outcome<Nothing> set_versioning(Store& store, const SetVersioning& call) {
+FileOutcome<Nothing> set_versioning(Store& store, const SetVersioning& call) {
     Versioning& versioning = TRY(store.bucket(call.bucket))->versioning;
     if (versioning.has_object_lock && !call.is_enabled) return refuse(Refusal::BadBucketState);
     versioning.state = call.is_enabled ? Versioning::State::Enabled : Versioning::State::Suspended;
     return Nothing();
 }
 
-Outcome<Nothing> set_object_lock(Store& store, const SetObjectLock& call) {
+FileOutcome<Nothing> set_object_lock(Store& store, const SetObjectLock& call) {
     Versioning& versioning = TRY(store.bucket(call.bucket))->versioning;
     if (versioning.state != Versioning::State::Enabled) return refuse(Refusal::BadBucketState);
     if (call.retention.years > kRetentionYearsMax) return refuse(Refusal::Invalid);
@@ -193,7 +193,7 @@ Outcome<Nothing> set_object_lock(Store& store, const SetObjectLock& call) {
     return Nothing();
 }
 
-Outcome<Attributes> attributes_in(Store& store, const StoredBucket& bucket, Attributes asked) {
+FileOutcome<Attributes> attributes_in(Store& store, const StoredBucket& bucket, Attributes asked) {
     TRY(check_labels(asked.tags, asked.acl));
     const Versioning& versioning = bucket.versioning;
     if (asked.lock != Lock() && !versioning.has_object_lock) return refuse(Refusal::NoObjectLock);
@@ -207,7 +207,7 @@ Outcome<Attributes> attributes_in(Store& store, const StoredBucket& bucket, Attr
     return asked;
 }
 
-Outcome<Written> amend_version(Store& store, const Amend& call) {
+FileOutcome<Written> amend_version(Store& store, const Amend& call) {
     StoredBucket& bucket = *TRY(store.bucket(call.path.bucket));
     if ((call.retention || call.hold) && !bucket.versioning.has_object_lock)
         return refuse(Refusal::NoObjectLock);
@@ -248,7 +248,7 @@ Deleted delete_version(Store& store, StoredBucket& bucket, const Deletion& delet
     return {std::nullopt, deletion.version_id, name->is_marker, true};
 }
 
-Outcome<kv::Page<Deleted>> delete_versions(Store& store, const Delete& call) {
+FileOutcome<kv::Page<Deleted>> delete_versions(Store& store, const Delete& call) {
     StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     if (call.deletions.size() > kListedMax) return refuse(Refusal::Invalid);
     kv::Page<Deleted> results;
@@ -258,7 +258,7 @@ Outcome<kv::Page<Deleted>> delete_versions(Store& store, const Delete& call) {
     return results;
 }
 
-Outcome<Versions> list_versions(Store& store, const ListVersions& call) {
+FileOutcome<Versions> list_versions(Store& store, const ListVersions& call) {
     const StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     return VersionLister(store, bucket, call).list();
 }

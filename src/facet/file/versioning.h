@@ -6,17 +6,17 @@
 
 namespace asterias::file {
 
-Outcome<Nothing> set_versioning(Store& store, const SetVersioning& call);
-Outcome<Nothing> set_object_lock(Store& store, const SetObjectLock& call);
-Outcome<Written> amend_version(Store& store, const Amend& call);
-Outcome<kv::Page<Deleted>> delete_versions(Store& store, const Delete& call);
-Outcome<Versions> list_versions(Store& store, const ListVersions& call);
+FileOutcome<Nothing> set_versioning(Store& store, const SetVersioning& call);
+FileOutcome<Nothing> set_object_lock(Store& store, const SetObjectLock& call);
+FileOutcome<Written> amend_version(Store& store, const Amend& call);
+FileOutcome<kv::Page<Deleted>> delete_versions(Store& store, const Delete& call);
+FileOutcome<Versions> list_versions(Store& store, const ListVersions& call);
 
 // Returns true unless the retention has surely ended, or is of the mode Governance and bypassed.
 bool is_retained(const Store& store, const Retention& retention, bool bypasses);
 // Runs one deletion, unless its conditions or a lock forbid it.
 Deleted delete_version(Store& store, StoredBucket& bucket, const Deletion& deletion);
 // Checks the attributes of a new object, and adds the bucket's default retention if they have none.
-Outcome<Attributes> attributes_in(Store& store, const StoredBucket& bucket, Attributes asked);
+FileOutcome<Attributes> attributes_in(Store& store, const StoredBucket& bucket, Attributes asked);
 
 }  // namespace asterias::file

@@ -139,7 +139,7 @@ Reply on_leaders_timer(kv::Run& evaluation) {
     Store store(evaluation);
     kv::end_lease(evaluation, kTimerLease);
     store.head.armed_ms = 0;
-    if (store.has_turns()) kv::ring(evaluation, kWorkBell);
+    if (store.has_turns()) kv::ring(evaluation, kWorkNotification);
     run_timers(store, kTimersOfCall);
     store.finish();
     return Reply::ok();

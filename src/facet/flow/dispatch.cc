@@ -91,9 +91,9 @@ Tasks exchange_work(Store& store, Exchange exchange) {
     size_t budget = kEntriesSeenMost;
     for (Report& report : exchange.reports) {
         auto saga = Saga::of(store, report.claim);
-        if (!saga || report.outcome > Outcome::Away) continue;
+        if (!saga || report.outcome > FlowOutcome::Away) continue;
         std::optional<LaneRef> away;
-        if (report.outcome == Outcome::Away && saga->is_in(Phase::Claimed, report.claim))
+        if (report.outcome == FlowOutcome::Away && saga->is_in(Phase::Claimed, report.claim))
             away.emplace(saga->lane_of(report.claim.step));
         saga->report(std::move(report));
         if (away) end_patience(store, *away, budget);

@@ -33,7 +33,7 @@ struct Bench {
         return members::decode<Tasks>(store.run(command_of(sent)).text).value();
     }
     Tasks take(uint64_t room = 1000) { return exchange({.room = room}); }
-    void report(const Task& task, Outcome outcome, const std::string& json = "null") {
+    void report(const Task& task, FlowOutcome outcome, const std::string& json = "null") {
         const StepResult result{StepResult::Form::Json, 200, {}, Bytes::copy(json)};
         exchange({.reports = {{task.claim, outcome, "it has failed", result}}});
     }

@@ -138,18 +138,19 @@ private:
         ModelStep& step = runs_[task.id][task.claim.step];
         int& effects = task.claim.compensates ? step.compensations : step.effects;
         const auto outcome = is_calm_ || prng_.chance(0.7)
-                                 ? Outcome::Done
-                                 : static_cast<Outcome>(prng_.between(1, 5));
-        if (!is_call && outcome == Outcome::Done) {
+                                 ? FlowOutcome::Done
+                                 : static_cast<FlowOutcome>(prng_.between(1, 5));
+        if (!is_call && outcome == FlowOutcome::Done) {
             effects += bench_.commit(task);
             if (!is_calm_ && prng_.chance(0.1)) held_.emplace_back(task, false);
             return;
         }
-        if (is_call && (outcome == Outcome::Done || outcome == Outcome::Unknown) &&
+        if (is_call && (outcome == FlowOutcome::Done || outcome == FlowOutcome::Unknown) &&
             (task.claim.compensates || !is_cancelled_late(task)))
             effects = 1;
         if (is_calm_ || prng_.chance(0.9))
-            bench_.report(task, !is_call && outcome >= Outcome::Unknown ? Outcome::Busy : outcome);
+            bench_.report(
+                task, !is_call && outcome >= FlowOutcome::Unknown ? FlowOutcome::Busy : outcome);
         if (!is_call && !is_calm_ && prng_.chance(0.3)) held_.emplace_back(task, false);
     }
 

@@ -56,7 +56,7 @@ inline Request request_in(const kv::CommandView& command) {
 }
 
 // Names the notification that is sent when the run has ended or is stuck.
-inline std::string bell_of(std::string_view name, std::string_view id) {
+inline std::string notification_key_of(std::string_view name, std::string_view id) {
     return std::string("r").append(name).append(" ").append(id);
 }
 // Formats the number as 16 hexadecimal digits.

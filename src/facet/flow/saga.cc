@@ -115,15 +115,15 @@ void Saga::on_failure(size_t step, const Report& report) {
     Step& now = run_.steps[step];
     const Action& action = action_of(step);
     now.error = report.error;
-    if (report.outcome == Outcome::Away)
+    if (report.outcome == FlowOutcome::Away)
         return is_late(step) ? give_up(step, report.error) : make_ready(step, LaneRef::End::Front);
-    if (report.outcome == Outcome::Busy) {
+    if (report.outcome == FlowOutcome::Busy) {
         if (now.busy_tries++ == 0) now.since_ms = store_.now();
         return is_late(step) ? give_up(step, report.error) : rest(step, now.busy_tries - 1);
     }
     now.busy_tries = 0;
-    now.may_have_run |= report.outcome == Outcome::Unknown && !now.compensates;
-    if (++now.failures >= action.attempts || report.outcome == Outcome::Refused)
+    now.may_have_run |= report.outcome == FlowOutcome::Unknown && !now.compensates;
+    if (++now.failures >= action.attempts || report.outcome == FlowOutcome::Refused)
         return give_up(step, report.error);
     record(step, What::AttemptFailed, report.error);
     rest(step, now.failures - 1);
@@ -195,14 +195,14 @@ void Saga::renew(const Claim& claim) {
 void Saga::report(Report report) {
     const size_t step = report.claim.step;
     const Step& now = run_.steps[step];
-    const bool is_done = report.outcome == Outcome::Done;
+    const bool is_done = report.outcome == FlowOutcome::Done;
     const bool is_late_success = is_done && now.is_under_way() &&
                                  now.compensates == report.claim.compensates &&
                                  action_of(step).kind == Kind::Call;
     if (!is_in(Phase::Claimed, report.claim) && !is_late_success) return;
-    if (report.outcome == Outcome::Away)
+    if (report.outcome == FlowOutcome::Away)
         lane_of(step).note_away(report.error);
-    else if (report.outcome != Outcome::Busy)
+    else if (report.outcome != FlowOutcome::Busy)
         lane_of(step).note_present();
     if (report.result && !now.compensates && (is_done || !run_.call.empty()))
         keep_result(step, std::move(*report.result));

@@ -40,7 +40,7 @@ TEST_F(Sagas, OnlyThePresentClaimCommits) {
     pass(1);
     const Task second = take().tasks.at(0);
     EXPECT_FALSE(commit(first));
-    report(second, Outcome::Busy);
+    report(second, FlowOutcome::Busy);
     EXPECT_FALSE(commit(second));
     pass(500);
     const Task third = take().tasks.at(0);
@@ -71,12 +71,12 @@ TEST_F(Sagas, ASleepEndsAfterTheWallClockWentBack) {
 
 TEST_F(Sagas, TheBackOffDoublesUpToItsLimit) {
     start("r", R"({"name":"a","call":"pay","attempts":4,"backoff":"1s","backoff-max":"3s"})");
-    report(take().tasks.at(0), Outcome::Failed);
+    report(take().tasks.at(0), FlowOutcome::Failed);
     for (const int64_t ms : {1000, 2000, 3000}) {
         pass(ms * 3 / 4 - 1);
         EXPECT_TRUE(take().tasks.empty());
         pass(ms / 4 + 1);
-        report(take().tasks.at(0), Outcome::Failed);
+        report(take().tasks.at(0), FlowOutcome::Failed);
     }
     EXPECT_EQ(show("r").string("error"), "step a: it has failed");
 }
@@ -96,13 +96,13 @@ TEST_F(Sagas, AServiceThatHangsTakesOnlyItsOwnClaims) {
 TEST_F(Sagas, AServiceThatIsAwayIsTriedOnceASecondUntilThePatienceEnds) {
     for (int i = 0; i < 600; ++i)
         start(std::to_string(i), kPay);
-    report(take(1).tasks.at(0), Outcome::Away);
+    report(take(1).tasks.at(0), FlowOutcome::Away);
     size_t tries = 0;
     for (int ms = 0; ms < 62'000; ms += 50) {
         if (ms == 59'000) EXPECT_EQ(head().runs[0], 600U);
         pass(50);
         for (const Task& task : take().tasks) {
-            report(task, Outcome::Away);
+            report(task, FlowOutcome::Away);
             ++tries;
         }
     }
@@ -122,7 +122,7 @@ TEST_F(Sagas, SleepingRunsWakeTheLeaderSeldomAndEndOnTime) {
 TEST_F(Sagas, TheHistoryOfAStepThatKeepsFailingIsBounded) {
     start("r", R"({"name":"a","call":"pay","attempts":100,"backoff-max":"1s"})");
     for (int i = 0; i < 100; ++i, pass(1000))
-        report(take().tasks.at(0), Outcome::Unknown);
+        report(take().tasks.at(0), FlowOutcome::Unknown);
     EXPECT_EQ(show("r")["history"].items.size(), kRepeatedEventsMax + 2);
 }
 

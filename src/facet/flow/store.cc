@@ -51,7 +51,7 @@ void Store::finish() {
         if (!lane.value->is_used()) lane.value.reset();
     lanes_.write_back(*this);
     if ((has_turns() && !had_turns_) || runs_in(State::Stuck) != were_stuck_)
-        kv::ring(evaluation(), kWorkBell);
+        kv::ring(evaluation(), kWorkNotification);
     arm_timer();
     const Bytes content = members::encode(head);
     if (writes() > 0 || content != head_before_) store_head(content);
@@ -108,7 +108,7 @@ void Store::set_state(Run& run, State state) {
     --runs_in(std::exchange(run.state, state));
     ++runs_in(state);
     put(state_key(run), kv::kPresent);
-    if (state >= State::Stuck) kv::ring(evaluation(), bell_of(run.name, run.id));
+    if (state >= State::Stuck) kv::ring(evaluation(), notification_key_of(run.name, run.id));
 }
 
 const Outline& Store::outline_of(const Run& run) {

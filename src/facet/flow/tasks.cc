@@ -98,12 +98,12 @@ Words words_of_call(const Action& action, const QueuedCall& call) {
     return words;
 }
 
-Outcome outcome_of_error(std::string_view error) {
-    if (errors::is(error, errors::TryAgain)) return Outcome::Away;
-    if (errors::is(error, errors::Err, errors::NoPerm, errors::Loop)) return Outcome::Refused;
+FlowOutcome outcome_of_error(std::string_view error) {
+    if (errors::is(error, errors::TryAgain)) return FlowOutcome::Away;
+    if (errors::is(error, errors::Err, errors::NoPerm, errors::Loop)) return FlowOutcome::Refused;
     const bool is_busy =
         errors::is(error, errors::Limit, errors::Throttled, errors::ClusterDown, errors::Loading);
-    return is_busy ? Outcome::Busy : Outcome::Unknown;
+    return is_busy ? FlowOutcome::Busy : FlowOutcome::Unknown;
 }
 
 // The response to a queued call is stored unchanged.
@@ -125,11 +125,11 @@ StepResult result_in(const kv::Reply& response, bool is_queued_call) {
 
 // After a 5xx, the server may have done part of the work. A server that is still busy with an
 // earlier attempt answers 409.
-Outcome outcome_of_status(int64_t status, bool may_be_repeated) {
-    if (status >= 200 && status < 300) return Outcome::Done;
-    if (status == 408 || status == 425 || status == 429) return Outcome::Failed;
-    return status >= 500 || (status == 409 && may_be_repeated) ? Outcome::Unknown
-                                                               : Outcome::Refused;
+FlowOutcome outcome_of_status(int64_t status, bool may_be_repeated) {
+    if (status >= 200 && status < 300) return FlowOutcome::Done;
+    if (status == 408 || status == 425 || status == 429) return FlowOutcome::Failed;
+    return status >= 500 || (status == 409 && may_be_repeated) ? FlowOutcome::Unknown
+                                                               : FlowOutcome::Refused;
 }
 
 }  // namespace
@@ -197,7 +197,7 @@ Result<> check_input(const Definition& definition, const json::Value& input) {
     return {};
 }
 
-Report report_of(const Claim& claim, Outcome outcome, std::string_view error) {
+Report report_of(const Claim& claim, FlowOutcome outcome, std::string_view error) {
     std::string text = without_controls(error.substr(0, kErrorBytesMost));
     text.resize(std::min(text.size(), kErrorBytesMost));
     return {claim, outcome, std::move(text)};
@@ -209,7 +209,7 @@ Report report_of_call(const Task& task, const kv::Reply& reply) {
         return report_of(claim, outcome_of_error(reply.text.view()), reply.text.view());
     const int64_t status = reply.items[0].integer;
     Report report{claim, outcome_of_status(status, task.may_have_run || claim.compensates)};
-    if (report.outcome != Outcome::Done) {
+    if (report.outcome != FlowOutcome::Done) {
         const std::string_view body = reply.items[2].text.view().substr(0, kErrorBytesMost);
         const std::string_view said = body.substr(0, body.find_last_not_of(" \r\n") + 1);
         report = report_of(claim, report.outcome,
@@ -217,7 +217,7 @@ Report report_of_call(const Task& task, const kv::Reply& reply) {
                                .append(said.empty() ? "" : ": ")
                                .append(said));
     }
-    if (task.is_queued_call || (report.outcome == Outcome::Done && !claim.compensates))
+    if (task.is_queued_call || (report.outcome == FlowOutcome::Done && !claim.compensates))
         report.result = result_in(reply, task.is_queued_call);
     return report;
 }
@@ -227,7 +227,7 @@ Report report_of_transaction(const Claim& claim, std::string_view error) {
     const bool passes =
         errors::is(error, errors::TryAgain, errors::ClusterDown, errors::Loading, errors::Unknown,
                    errors::Throttled, errors::OutOfMemory, errors::Full);
-    return report_of(claim, passes ? Outcome::Busy : Outcome::Refused, error);
+    return report_of(claim, passes ? FlowOutcome::Busy : FlowOutcome::Refused, error);
 }
 
 }  // namespace asterias::flow

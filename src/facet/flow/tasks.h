@@ -23,6 +23,6 @@ Result<> check_input(const Definition& definition, const json::Value& input);
 Report report_of_call(const Task& task, const kv::Reply& reply);
 // Requires: the transaction that carried commit_of() this claim has ended with this error.
 Report report_of_transaction(const Claim& claim, std::string_view error);
-Report report_of(const Claim& claim, Outcome outcome, std::string_view error);
+Report report_of(const Claim& claim, FlowOutcome outcome, std::string_view error);
 
 }  // namespace asterias::flow

@@ -15,7 +15,7 @@ namespace asterias::flow {
 inline constexpr int64_t kClaimMs = 4000;
 inline constexpr size_t kErrorBytesMost = 240;
 // This notification is sent when tasks start to wait for a worker, or the stuck run count changes.
-inline constexpr std::string_view kWorkBell = "w";
+inline constexpr std::string_view kWorkNotification = "w";
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/flow/commands.def"
@@ -76,7 +76,7 @@ struct Task {
                 results)
 };
 
-enum class Outcome : uint8_t {
+enum class FlowOutcome : uint8_t {
     Done,
     Refused,  // the attempt had no effect, and a retry would have none either
     Failed,   // the attempt had no effect
@@ -89,7 +89,7 @@ inline constexpr std::string_view kOutcomeNames[] = {"done",    "refused", "fail
 
 struct Report {
     Claim claim;
-    Outcome outcome = Outcome::Done;
+    FlowOutcome outcome = FlowOutcome::Done;
     std::string error{};
     std::optional<StepResult> result{};
 

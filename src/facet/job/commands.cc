@@ -79,7 +79,7 @@ void confirm_output(Store& store, Program& program, uint64_t cursor) {
     log.seen = cursor;
     if (std::exchange(log.full_since_ms, 0) == 0) return;
     for (const Copy& copy : program.copies)
-        if (copy.is_placed()) store.ring(bell_of_node(copy.node));
+        if (copy.is_placed()) store.ring(notification_of_node(copy.node));
 }
 
 kv::Reply change_program(Store& store, const Request& request) {
@@ -112,7 +112,7 @@ kv::Reply read_programs(Store& store, const Request& request) {
 
 // A node's report stores nothing before the first job exists, as a restore needs an empty keyspace.
 kv::Reply serve_node(Store& store, const Exchange& exchange) {
-    if (!store.exists()) return kv::Reply::bulk(members::encode(Orders()));
+    if (!store.exists()) return kv::Reply::bulk(members::encode(JobAssignments()));
     const auto orders = exchange_work(store, exchange);
     return orders ? kv::Reply::bulk(members::encode(*orders))
                   : kv::Reply::error("ERR a later exchange has come first");

@@ -55,7 +55,7 @@ bool take_output(Store& store, Program& program, Copy& copy, const Report& repor
                      Piece{piece.is_error, fresh, copy.number});
         program.log.bytes += fresh.size() + kBytesOfPiece;
         copy.output_bytes = end;
-        store.ring(bell_of_program(program.name));
+        store.ring(notification_of_program(program.name));
     }
     return true;
 }
@@ -106,8 +106,8 @@ bool take_reports(Store& store, Host& host, const Exchange& exchange) {
     return !changed.empty();
 }
 
-Orders give_orders(Store& store, const Host& host, const Exchange& exchange) {
-    Orders given{.missed_ticks = store.head.missed_ticks};
+JobAssignments give_orders(Store& store, const Host& host, const Exchange& exchange) {
+    JobAssignments given{.missed_ticks = store.head.missed_ticks};
     std::set<std::string> claimed;
     size_t bytes = 0;
     for (const Hold& hold : host.holds) {
@@ -156,7 +156,7 @@ void renew(Store& store, Host& host, const Exchange& exchange) {
 
 }  // namespace
 
-std::optional<Orders> exchange_work(Store& store, const Exchange& exchange) {
+std::optional<JobAssignments> exchange_work(Store& store, const Exchange& exchange) {
     auto& hosts = store.hosts();
     // A node that is new to the store may have run for long.
     const bool has_restarted =
@@ -177,7 +177,7 @@ std::optional<Orders> exchange_work(Store& store, const Exchange& exchange) {
     renew(store, host, exchange);
     if (has_restarted) tick_at_start(store, host);
     if (is_changed || has_freed) advance_waiting(store, is_changed ? Change::Nodes : Change::Room);
-    Orders given = give_orders(store, host, exchange);
+    JobAssignments given = give_orders(store, host, exchange);
     advance_due(store);
     return given;
 }

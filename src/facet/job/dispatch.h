@@ -8,7 +8,7 @@ namespace asterias::job {
 
 // Handles a node's report, and returns the job copies that the node should run. Returns nullopt if
 // a later report of the same session has already arrived.
-std::optional<Orders> exchange_work(Store& store, const Exchange& exchange);
+std::optional<JobAssignments> exchange_work(Store& store, const Exchange& exchange);
 // Ends the session whose lease has expired.
 void end_session(Store& store, std::string_view lease);
 

@@ -19,9 +19,9 @@ struct Bench {
         return json::parse_or_null(run(resp::CommandId::JobShow, {name}).text.view());
     }
     // Sends the exchange with the next sequence number of its session.
-    Orders exchange(Exchange& sent) {
+    JobAssignments exchange(Exchange& sent) {
         ++sent.sequence;
-        return members::decode<Orders>(store.run(command_of(sent)).text).value();
+        return members::decode<JobAssignments>(store.run(command_of(sent)).text).value();
     }
     void end_lease(const std::string& id) {
         store.run(kv::timer_command(kv::Facet::Jobs, Bytes::copy(id)));

@@ -95,7 +95,7 @@ void place_copies(Store& store, Program& program) {
         copy.due_ms = store.now() + kClaimMs;
         copy.output_bytes = 0;
         host->holds.push_back({program.name, program.demand.memory_bytes, copy.ticket});
-        store.ring(bell_of_node(host->node));
+        store.ring(notification_of_node(host->node));
     }
 }
 
@@ -114,7 +114,7 @@ void end_program(Store& store, Program& program) {
     store.put_as(key_of(Table::Ended, program.end_number), Hold{program.name});
     --store.head.unfinished;
     ++store.head.ended;
-    store.ring(bell_of_program(program.name));
+    store.ring(notification_of_program(program.name));
 }
 
 void update_indexes(Store& store, Program& program, int64_t gathered_ms) {
@@ -173,7 +173,7 @@ void kill(Store& store, Program& program, Stop how) {
         }
         if (!copy.is_placed()) continue;
         copy.stop = std::max(copy.stop, how);
-        store.ring(bell_of_node(copy.node));
+        store.ring(notification_of_node(copy.node));
     }
 }
 

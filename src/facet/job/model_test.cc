@@ -20,7 +20,7 @@ struct Model {
     std::vector<std::string> names;
 
     void talk(Node& node, bool hears) {
-        const Orders given = bench.exchange(node.sent);
+        const JobAssignments given = bench.exchange(node.sent);
         if (!hears) return;
         std::erase_if(node.sent.reports, [&](const Report& report) {
             return std::ranges::count(given.orders, report.ticket, &Order::ticket) == 0;

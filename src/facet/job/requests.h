@@ -42,6 +42,8 @@ inline Request request_in(const kv::CommandView& command) {
 }
 
 // Names the notification that is sent when the job has more output or has ended.
-inline std::string bell_of_program(std::string_view name) { return "p" + std::string(name); }
+inline std::string notification_of_program(std::string_view name) {
+    return "p" + std::string(name);
+}
 
 }  // namespace asterias::job

@@ -25,8 +25,8 @@ void Store::finish() {
     forget_oldest(*this);
     programs_.write_back(*this);
     if (hosts_) write_hosts();
-    for (const std::string& bell : bells_)
-        kv::ring(run(), bell);
+    for (const std::string& notification_key : notification_keys_)
+        kv::ring(run(), notification_key);
     arm_timer();
     if (exists()) store_head(members::encode(head));
 }

@@ -37,7 +37,9 @@ public:
     void set_due(Program& program, int64_t at_ms);  // an `at_ms` of 0 means never
     std::vector<std::string> due_programs(size_t limit);
     void set_waiting(Program& program, bool is_waiting);
-    void ring(std::string bell) { bells_.insert(std::move(bell)); }
+    void ring(std::string notification_key) {
+        notification_keys_.insert(std::move(notification_key));
+    }
 
     Head head;
 
@@ -48,7 +50,7 @@ private:
     kv::RecordCache<Program> programs_;
     std::optional<std::map<uint64_t, Host>> hosts_;
     std::map<uint64_t, Bytes> stored_hosts_;
-    std::set<std::string> bells_;
+    std::set<std::string> notification_keys_;
 };
 
 }  // namespace asterias::job

@@ -90,7 +90,7 @@ struct Order {
 };
 
 // The store's reply to a node, which lists the job copies that the node should run.
-struct Orders {
+struct JobAssignments {
     std::vector<Order> orders{};
     bool has_more = false;
     uint64_t missed_ticks = 0;  // the total over all cron entries, including deleted ones
@@ -99,7 +99,7 @@ struct Orders {
 };
 
 // Names the notification that is sent when the store has new instructions for the node.
-inline std::string bell_of_node(uint64_t node) { return "n" + std::to_string(node); }
+inline std::string notification_of_node(uint64_t node) { return "n" + std::to_string(node); }
 
 kv::Command command_of(const Exchange& exchange);
 

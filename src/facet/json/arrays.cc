@@ -17,21 +17,22 @@ Range range_of(int64_t from, int64_t to) {
     return {static_cast<uint64_t>(from), static_cast<uint64_t>(to)};
 }
 
-Reply tell_array_lengths(Call& call) {
+Reply tell_array_lengths(JsonCall& call) {
     const Path path = call.path(0);
     if (!call.document().exists() && path.is_legacy) return Reply::nil();
     return call.read_each(path, Kind::Array, {kNoPath, kNoArray},
                           [](const Match& array) { return Reply::number(length_of(array)); });
 }
 
-Reply find_in_arrays(Call& call) {
+Reply find_in_arrays(JsonCall& call) {
     const size_t given = call.values.size();
     const int64_t start = given > 2 ? call.integer(2) : 0, stop = given > 3 ? call.integer(3) : 0;
     if (given > 4) call.refuse_arity();
     const Value wanted = call.json(1).value;
     Document& document = call.document();
     if (!document.exists()) refuse(kNoPath);
-    const Call::LegacyErrors errors{kNoPath, "WRONGTYPE wrong type of path value - expected array"};
+    const JsonCall::LegacyErrors errors{kNoPath,
+                                        "WRONGTYPE wrong type of path value - expected array"};
     return call.read_each(call.path(0), Kind::Array, errors, [&](const Match& array) {
         const int64_t length = length_of(array);
         const int64_t end = stop > 0 ? stop : std::max<int64_t>(stop + length, 0);
@@ -47,7 +48,7 @@ Reply find_in_arrays(Call& call) {
 }
 
 // Inserts the values from the argument `first` on. Without an index, they come last.
-Reply insert_values(Call& call, size_t first, std::optional<int64_t> index) {
+Reply insert_values(JsonCall& call, size_t first, std::optional<int64_t> index) {
     std::vector<Parsed> added;
     for (size_t i = first; i < call.values.size(); ++i)
         added.push_back(call.json(i));
@@ -66,10 +67,10 @@ Reply insert_values(Call& call, size_t first, std::optional<int64_t> index) {
     });
 }
 
-Reply append_to_arrays(Call& call) { return insert_values(call, 1, std::nullopt); }
-Reply insert_into_arrays(Call& call) { return insert_values(call, 2, call.integer(1)); }
+Reply append_to_arrays(JsonCall& call) { return insert_values(call, 1, std::nullopt); }
+Reply insert_into_arrays(JsonCall& call) { return insert_values(call, 2, call.integer(1)); }
 
-Reply pop_from_arrays(Call& call) {
+Reply pop_from_arrays(JsonCall& call) {
     const bool has_format = call.values.size() > 1 && kv::is_word(call.values[0], "format");
     const auto shape = has_format ? call.format(1, "STRINGS") : std::nullopt;
     if (has_format && !call.is_resp3()) refuse(kFormatNeedsResp3);
@@ -89,7 +90,7 @@ Reply pop_from_arrays(Call& call) {
     });
 }
 
-Reply trim_arrays(Call& call) {
+Reply trim_arrays(JsonCall& call) {
     const int64_t start = call.integer(1), stop = call.integer(2);
     Document& document = call.document();
     return call.change_each(call.path(0), Kind::Array, kNoArray, [&](const Match& array) {

@@ -4,35 +4,35 @@ namespace asterias::rejson {
 
 using kv::Reply;
 
-void Call::refuse_arity() const { refuse(kv::wrong_arity(run).text.view()); }
+void JsonCall::refuse_arity() const { refuse(kv::wrong_arity(run).text.view()); }
 
-std::string_view Call::word(size_t at) const {
+std::string_view JsonCall::word(size_t at) const {
     if (at >= values.size()) refuse_arity();
     return values[at].view();
 }
 
-int64_t Call::integer(size_t at) const {
+int64_t JsonCall::integer(size_t at) const {
     int64_t number = 0;
     if (!kv::parse_integer(word(at), number)) refuse("Couldn't parse as integer");
     return number;
 }
 
-std::optional<Shape> Call::format(size_t at, std::string_view plain) const {
+std::optional<Shape> JsonCall::format(size_t at, std::string_view plain) const {
     if (word(at) == "EXPAND") return Shape::Native;
     if (word(at) == "EXPAND1") return Shape::Shallow;
     if (word(at) != plain) refuse("ERR wrong reply format");
     return std::nullopt;
 }
 
-Document& Call::document() { return document_ ? *document_ : document_.emplace(run, 0, work); }
+Document& JsonCall::document() { return document_ ? *document_ : document_.emplace(run, 0, work); }
 
-Document& Call::existing() {
+Document& JsonCall::existing() {
     if (!document().exists()) refuse(kNoKey);
     return document();
 }
 
-Reply Call::read_each(const Path& path, std::optional<Kind> kind, LegacyErrors errors,
-                      const Action& action) {
+Reply JsonCall::read_each(const Path& path, std::optional<Kind> kind, LegacyErrors errors,
+                          const Action& action) {
     const auto fits = [kind](const Match& match) { return !kind || match.value.is(*kind); };
     if (path.is_legacy) {
         const auto steps =
@@ -51,8 +51,8 @@ Reply Call::read_each(const Path& path, std::optional<Kind> kind, LegacyErrors e
     return all;
 }
 
-Reply Call::change_each(const Path& path, Kind kind, std::string_view legacy_error,
-                        const Action& action) {
+Reply JsonCall::change_each(const Path& path, Kind kind, std::string_view legacy_error,
+                            const Action& action) {
     const Matches matches = select(path);
     std::vector<size_t> order;
     for (size_t i = 0; i < matches.size(); ++i) {
@@ -81,9 +81,9 @@ Reply Call::change_each(const Path& path, Kind kind, std::string_view legacy_err
     return all;
 }
 
-Reply answer(kv::Run& run, Reply (*command)(Call&)) {
+Reply answer(kv::Run& run, Reply (*command)(JsonCall&)) {
     try {
-        Call call(run);
+        JsonCall call(run);
         return command(call);
     } catch (const Refusal& refusal) {
         // JSON.MSET may have stored its first documents. The deletions of expired keys stay.

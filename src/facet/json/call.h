@@ -19,9 +19,9 @@ inline constexpr std::string_view kStringExpected =
 inline constexpr std::string_view kFormatNeedsResp3 =
     "ERR FORMAT argument is not supported on RESP2";
 
-class Call {
+class JsonCall {
 public:
-    explicit Call(kv::Run& evaluated)
+    explicit JsonCall(kv::Run& evaluated)
         : run(evaluated), values(evaluated.c.values), work(evaluated.elements) {}
 
     bool is_resp3() const { return run.c.number2 == 3; }
@@ -61,7 +61,7 @@ private:
 };
 
 // Runs the function of a command, and turns a Refusal into an error that has changed nothing.
-kv::Reply answer(kv::Run& run, kv::Reply (*command)(Call&));
+kv::Reply answer(kv::Run& run, kv::Reply (*command)(JsonCall&));
 
 // Throws Refusal unless `parsed` may stand inside `depth` containers.
 void check_depth(size_t depth, const Parsed& parsed);

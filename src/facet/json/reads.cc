@@ -26,7 +26,7 @@ struct GetOptions {
     std::optional<Shape> shape;
 };
 
-GetOptions options_of_get(const Call& call) {
+GetOptions options_of_get(const JsonCall& call) {
     GetOptions options;
     for (size_t i = 0; i < call.values.size(); ++i) {
         const Bytes& word = call.values[i];
@@ -78,7 +78,7 @@ Value get_several(Document& document, std::span<const std::string_view> paths) {
     return document.work.container(kObjectText, std::move(members));
 }
 
-Reply get_values(Call& call) {
+Reply get_values(JsonCall& call) {
     const GetOptions options = options_of_get(call);
     Document& document = call.document();
     if (!document.exists()) return Reply::nil();
@@ -91,7 +91,7 @@ Reply get_values(Call& call) {
     return text_reply(document, *result, options.layout);
 }
 
-Reply get_from_each(Call& call) {
+Reply get_from_each(JsonCall& call) {
     const Path path = call.path(0);
     const auto steps = compile_if_valid(call.work, path);
     Reply all = Reply::list();
@@ -116,14 +116,14 @@ Reply type_reply(const Match& match) {
         Bytes::literal(is_whole ? "integer" : kNames[std::to_underlying(value.kind())]));
 }
 
-Reply tell_types(Call& call) {
+Reply tell_types(JsonCall& call) {
     Reply types =
         call.document().exists() ? call.read_each(call.path(0), {}, {}, type_reply) : Reply::nil();
     if (call.is_resp3()) return Reply::array(std::move(types));
     return types;
 }
 
-Reply tell_string_lengths(Call& call) {
+Reply tell_string_lengths(JsonCall& call) {
     const Path path = call.path(0);
     if (!call.document().exists() && path.is_legacy) return Reply::nil();
     return call.read_each(path, Kind::String, {kNoPath, kStringExpected}, [&](const Match& match) {
@@ -132,7 +132,7 @@ Reply tell_string_lengths(Call& call) {
     });
 }
 
-Reply tell_member_names(Call& call) {
+Reply tell_member_names(JsonCall& call) {
     const Path path = call.path(0);
     if (!call.document().exists() && path.is_legacy) return Reply::nil();
     return call.read_each(path, Kind::Object, {.other_kind = kNoObject}, [&](const Match& match) {
@@ -144,7 +144,7 @@ Reply tell_member_names(Call& call) {
     });
 }
 
-Reply tell_member_counts(Call& call) {
+Reply tell_member_counts(JsonCall& call) {
     const Path path = call.path(0);
     if (!call.document().exists()) return path.is_legacy ? Reply::nil() : Reply::error(kNoObject);
     return call.read_each(path, Kind::Object,
@@ -152,14 +152,14 @@ Reply tell_member_counts(Call& call) {
                           [](const Match& match) { return count_reply(match.value.node->count); });
 }
 
-Reply tell_as_resp(Call& call) {
+Reply tell_as_resp(JsonCall& call) {
     if (!call.document().exists()) return Reply::nil();
     return call.read_each(call.path(0), {}, {kNoPath}, [&](const Match& match) {
         return shaped_reply(call.document(), match.value, Shape::Tagged);
     });
 }
 
-Reply tell_sizes(Call& call) {
+Reply tell_sizes(JsonCall& call) {
     const Path path = call.path(1);
     if (!call.document().exists()) return path.is_legacy ? Reply::number(0) : Reply::list();
     return call.read_each(path, {}, {kNoPath},

@@ -43,7 +43,7 @@ std::string calculate(Operation operation, Number a, Number b, bool is_element) 
 
 // RESP3 gets an array of numbers, for a legacy path too. RESP2 gets JSON text.
 template <Operation operation>
-Reply change_numbers(Call& call) {
+Reply change_numbers(JsonCall& call) {
     constexpr uint64_t kCalculationWork = 256;
     const Path path = call.path(0);
     const std::string_view legacy_error =
@@ -67,7 +67,7 @@ Reply change_numbers(Call& call) {
     return Reply::bulk(Bytes::copy("[" + join_text(results.items, ",", token_of) + "]"));
 }
 
-Reply append_to_strings(Call& call) {
+Reply append_to_strings(JsonCall& call) {
     const bool has_path = call.values.size() > 1;
     std::optional<Value> tail;  // it is only checked if a string matches
     const Path path = has_path ? call.path(0) : Path(".");
@@ -84,7 +84,7 @@ Reply append_to_strings(Call& call) {
         });
 }
 
-Reply toggle_booleans(Call& call) {
+Reply toggle_booleans(JsonCall& call) {
     const Path path = call.path(0);
     return call.change_each(
         path, Kind::Boolean, "ERR Path does not exist or not a bool", [&](const Match& match) {

@@ -78,7 +78,7 @@ double largest_float_of(const Bytes& type) {
     refuse("ERR invalid FPHA type");
 }
 
-Reply set_values(Call& call) {
+Reply set_values(JsonCall& call) {
     Wanted wanted = Wanted::Always;
     double largest = DBL_MAX;
     for (size_t i = 2; i < call.values.size(); ++i) {
@@ -104,7 +104,7 @@ Reply set_values(Call& call) {
     return Reply::ok();
 }
 
-Reply set_in_several(Call& call) {
+Reply set_in_several(JsonCall& call) {
     const std::vector<Bytes>& keys = call.run.keys;
     if (call.values.size() != 2 * keys.size()) call.refuse_arity();
     std::map<Bytes, Document> documents;
@@ -149,7 +149,7 @@ std::optional<uint64_t> position_of(Document& document, const Match& match) {
                                                 : std::nullopt;
 }
 
-Reply merge_values(Call& call) {
+Reply merge_values(JsonCall& call) {
     for (size_t i = 2; i < call.values.size(); ++i) {
         if (!kv::is_word(call.values[i], "format")) refuse(kv::kSyntaxError);
         check_format(call.word(++i));
@@ -181,7 +181,7 @@ auto order_of_deletion(const Match& match) {
     return std::tuple(match.depth, is_number, is_number ? ~number : 0, bare);
 }
 
-Reply delete_values(Call& call) {
+Reply delete_values(JsonCall& call) {
     Document& document = call.document();
     if (!document.exists()) return Reply::number(0);
     const Path path = call.path(0);
@@ -208,7 +208,7 @@ Reply delete_values(Call& call) {
     return count_reply(is_all ? 1 : deleted);
 }
 
-Reply clear_values(Call& call) {
+Reply clear_values(JsonCall& call) {
     if (call.values.size() > 1) call.refuse_arity();
     Document& document = call.document();
     uint64_t cleared = 0;

@@ -118,7 +118,7 @@ private:
             for (const Member& one : members_)
                 out.varint(one.number);
         store_.put(key_of(Kind::Event, name_, ++last_), out.take());
-        store_.ring(bell_of_group(name_));
+        store_.ring(notification_of_group(name_));
         save();
         return number_of(last_);
     }

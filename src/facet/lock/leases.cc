@@ -36,7 +36,7 @@ kv::Reply grant(Store& store, const Request& request) {
 bool revoke_lease(Store& store, const Bytes& id) {
     auto lease = store.lease(id);
     const bool was_alive = lease && !lease->is_ending;
-    store.ring(bell_of_lease(id));
+    store.ring(notification_of_lease(id));
     const std::string prefix = key_of(Kind::Owned, id);
     const size_t most = lease ? std::min<uint64_t>(lease->owned, kRevocationChangesMost) : 0;
     for (const kv::Pair& owned : store.with_prefix(prefix, most)) {

@@ -67,7 +67,7 @@ bool Lock::is_free_for(Mode mode, uint64_t limit) const {
 void Lock::hold(Claim& claim, bool has_new_token) {
     if (has_new_token) {
         head_.token = store_.next_number();
-        store_.ring(bell_of_lock(name_));
+        store_.ring(notification_of_lock(name_));
     }
     if (head_.holders++ == 0) head_.first_holder = claim.number;
     head_.mode = claim.mode;
@@ -81,7 +81,7 @@ void Lock::promote(Claim& waiter, bool has_new_token) {
     --head_.waiters;
     head_.first_waiter = waiter.number + 1;
     hold(waiter, has_new_token);
-    store_.ring(bell_of_lease(waiter.lease));
+    store_.ring(notification_of_lease(waiter.lease));
 }
 
 void Lock::serve_queue() {
@@ -121,7 +121,7 @@ void Lock::remove(const Claim& claim) {
     store_.remove(key_of(claim.token ? Kind::Holder : Kind::Waiter, name_, claim.number));
     store_.disown(claim.lease, Kind::Lock, name_);
     --(claim.token ? head_.holders : head_.waiters);
-    if (!claim.token) store_.ring(bell_of_lease(claim.lease));
+    if (!claim.token) store_.ring(notification_of_lease(claim.lease));
     serve_queue();
     save();
 }

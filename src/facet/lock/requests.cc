@@ -109,7 +109,7 @@ std::string explain_mistake(const grammar::Mistake& mistake) {
     return is_named ? grammar::explain(mistake) : "syntax error";
 }
 
-Bytes bell_of(char kind, const Bytes& name) { return Bytes::copy(kind + name.str()); }
+Bytes notification_key_of(char kind, const Bytes& name) { return Bytes::copy(kind + name.str()); }
 
 }  // namespace
 
@@ -135,9 +135,9 @@ Result<Request> read_request(const kv::CommandView& command) {
     return request;
 }
 
-Bytes bell_of_lease(const Bytes& id) { return bell_of('l', id); }
-Bytes bell_of_lock(const Bytes& name) { return bell_of('n', name); }
-Bytes bell_of_group(const Bytes& name) { return bell_of('g', name); }
+Bytes notification_of_lease(const Bytes& id) { return notification_key_of('l', id); }
+Bytes notification_of_lock(const Bytes& name) { return notification_key_of('n', name); }
+Bytes notification_of_group(const Bytes& name) { return notification_key_of('g', name); }
 
 std::optional<Waiting> waiting_of(const kv::Command& command) {
     const auto request = read_request(command);
@@ -146,11 +146,12 @@ std::optional<Waiting> waiting_of(const kv::Command& command) {
     if (*request->wait_ms > 0) waiting.most = milliseconds(*request->wait_ms);
     const auto call = static_cast<Call>(command.number);
     if (call == Call::Leader || call == Call::Read) {
-        waiting.bell = (call == Call::Leader ? bell_of_lock : bell_of_group)(request->name);
+        waiting.notification_key =
+            (call == Call::Leader ? notification_of_lock : notification_of_group)(request->name);
         waiting.look = command;
     } else {
         const std::vector<Bytes> words{request->name.compact(), request->lease.compact()};
-        waiting.bell = bell_of_lease(request->lease);
+        waiting.notification_key = notification_of_lease(request->lease);
         waiting.look = command_of(Call::Token, words);
         if (!request->stays) waiting.give_up = command_of(Call::Withdraw, words);
     }

@@ -46,14 +46,14 @@ Result<> check_lease(const Bytes& id);
 
 // These name notifications. A lease is notified when it gets a lock, loses its place or ends, a
 // lock when it gets a new fencing token, and a process group when it has new events.
-Bytes bell_of_lease(const Bytes& id);
-Bytes bell_of_lock(const Bytes& name);
-Bytes bell_of_group(const Bytes& name);
+Bytes notification_of_lease(const Bytes& id);
+Bytes notification_of_lock(const Bytes& name);
+Bytes notification_of_group(const Bytes& name);
 
 // Describes how a gateway waits after a blocking command has replied nil.
 struct Waiting {
     std::optional<Duration> most;  // the timeout, or nullopt for none
-    Bytes bell;
+    Bytes notification_key;
     kv::Command look;                    // a read to repeat; a non-nil reply ends the wait
     std::optional<kv::Command> give_up;  // sent when the timeout expires
 };

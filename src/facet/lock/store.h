@@ -45,7 +45,7 @@ public:
     uint64_t next_number();
     size_t changes() const { return writes() + numbers_; }
 
-    void ring(const Bytes& bell) { kv::ring(run(), bell.view()); }
+    void ring(const Bytes& notification_key) { kv::ring(run(), notification_key.view()); }
 
     std::optional<Lease> lease(const Bytes& id) { return get_as<Lease>(key_of(Kind::Lease, id)); }
     void put_lease(const Bytes& id, const Lease& lease) { put_as(key_of(Kind::Lease, id), lease); }

@@ -162,12 +162,12 @@ template <typename Action>
 std::optional<kv::Reply> Interpreter::enter(Host& host, Action action) {
     if (!machine_) machine_ = std::make_unique<Machine>();
     Machine& machine = *machine_;
-    struct Call {
+    struct ProtectedCall {
         Action& action;
         std::optional<kv::Reply> reply;
     } call{action, {}};
     const auto run_action = [](lua_State* lua) {
-        Call& called = *static_cast<Call*>(lua_touserdata(lua, 1));
+        ProtectedCall& called = *static_cast<ProtectedCall*>(lua_touserdata(lua, 1));
         called.reply = called.action(lua);
         return 0;
     };

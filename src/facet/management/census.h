@@ -15,7 +15,7 @@ namespace asterias::management {
 enum class Depth : uint8_t { Node, Connections, Channels, Consumers, Holdings };
 
 // The first part of a node's connections that has not been reported.
-struct Place {
+struct CensusCursor {
     uint64_t shard = 0, connection = 0, channel = 0;
     uint64_t item = 0;  // the number of a consumer, or a delivery tag
 
@@ -31,7 +31,7 @@ struct Query {
     // If this is set, the node closes the selected connections with this text.
     std::optional<std::string> closing{};
     std::string host{};  // of the node that is asked; it is part of the names of connections
-    Place from{};
+    CensusCursor from{};
 
     WIRE_FIELDS(depth, name, user, vhost, queue, message, closing, host, from)
 };
@@ -110,7 +110,7 @@ struct Node {
 
 struct Page {
     std::vector<Connection> connections{};
-    std::optional<Place> next{};
+    std::optional<CensusCursor> next{};
     std::optional<Node> node{};
 
     WIRE_FIELDS(connections, next, node)

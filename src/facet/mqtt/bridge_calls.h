@@ -9,7 +9,7 @@
 namespace asterias::mqtt {
 
 // Rings when a bridge is added, changed or removed.
-inline constexpr std::string_view kBridgesBell = "bridges";
+inline constexpr std::string_view kBridgesNotification = "bridges";
 
 // The session in which the outgoing messages of a bridge wait.
 inline std::string client_of_bridge(std::string_view name) {

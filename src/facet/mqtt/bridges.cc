@@ -44,13 +44,13 @@ void publish_state(Store& store, const Bridge& bridge, std::string_view state) {
 
 // The worker asks for the retained messages later, when it can pass them on.
 void open_session(Store& store, const BridgeRecord& record) {
-    const Outcome made = connect(store, Hold(),
-                                 {.verb = Verb::Connect,
-                                  .name = client_of_bridge(record.bridge.name),
-                                  .user = user_of_bridge(record.serial),
-                                  .expiry_s = record.bridge.is_clean_here ? 0 : kNeverExpires,
-                                  .is_clean = true,
-                                  .may_take_any = true});
+    const MqttOutcome made = connect(store, Hold(),
+                                     {.verb = Verb::Connect,
+                                      .name = client_of_bridge(record.bridge.name),
+                                      .user = user_of_bridge(record.serial),
+                                      .expiry_s = record.bridge.is_clean_here ? 0 : kNeverExpires,
+                                      .is_clean = true,
+                                      .may_take_any = true});
     CHECK(made.session != 0, "a bridge may connect to its own session");
     for (const auto& [filter, options] : record.bridge.filters(Side::Local, Retained::Never))
         std::ignore = subscribe(store, made.session, filter, options);
@@ -86,7 +86,7 @@ kv::Reply add_bridge(Store& store, Bridge bridge) {
              earlier->bridge.state_topic() != record.bridge.state_topic())
         publish_state(store, earlier->bridge, "");
     publish_state(store, record.bridge, "0");
-    kv::ring(store.run(), kBridgesBell);
+    kv::ring(store.run(), kBridgesNotification);
     return kv::Reply::number(1);
 }
 
@@ -102,7 +102,7 @@ kv::Reply change_bridge(Store& store, const BridgeChange& change) {
         publish_state(store, record->bridge, "");
         store.remove(key_of(Table::Bridge, name));
         store.remove(key_of(Table::BridgeSecrets, name));
-        kv::ring(store.run(), kBridgesBell);
+        kv::ring(store.run(), kBridgesNotification);
         return kv::Reply::number(1);
     }
     if (record->serial != change.serial || record->state == change.state)

@@ -1,8 +1,8 @@
 // facet/mqtt/calls.h: the calls that gateways and operators make on the MQTT store.
 // 1. A gateway has a lease, and is called a holder. Each of its connections is a link, which owns a
 //    session until another link connects with the same client id.
-// 2. A holder has one request batch (Orders) in flight. A retry receives the same Report. The reply
-//    is nil if the store has ended the holder's lease.
+// 2. A holder has one request batch (MqttRequestBatch) in flight. A retry receives the same Report.
+//    The reply is nil if the store has ended the holder's lease.
 // 3. A holder's notification names the links that should fetch. If it is empty, all should fetch.
 // 4. Each step has a stamp, which is higher than all earlier ones, and which the messages that it
 //    stores carry (docs/internals/adr/0075-order-of-mqtt.md). Below kv::Level::Packs, stamps are 0.
@@ -36,9 +36,9 @@ inline std::string lease_of(Lease kind, uint64_t number) {
     return std::to_underlying(kind) + std::to_string(number);
 }
 // Returns the prefix of a gateway's notifications, which list the connections that should fetch.
-inline std::string bell_of(uint64_t holder) { return std::to_string(holder) + "."; }
+inline std::string notification_key_of(uint64_t holder) { return std::to_string(holder) + "."; }
 
-struct News {
+struct LinkNotification {
     std::vector<uint64_t> links{};
 
     WIRE_FIELDS(links)
@@ -91,7 +91,7 @@ struct Step {
                 is_clean, may_take_any)
 };
 
-struct Orders {
+struct MqttRequestBatch {
     uint64_t holder = 0, sequence = 0;
     std::vector<Step> steps{};
 
@@ -106,7 +106,7 @@ struct Subscribed {
     WIRE_FIELDS(filter, options, is_replaying)
 };
 
-struct Outcome {
+struct MqttOutcome {
     Reason reason = Reason::Success;
     std::string why{};
     uint64_t session = 0, first = 0, next = 0;  // `first` and `next` bound the session's inbox
@@ -119,7 +119,7 @@ struct Outcome {
 
 // The outcomes of the first steps of a batch, at least one. The remaining steps have not run.
 struct Report {
-    std::vector<Outcome> outcomes{};
+    std::vector<MqttOutcome> outcomes{};
     uint64_t first_stamp = 0;  // the steps have consecutive stamps
 
     void after_decoding() {

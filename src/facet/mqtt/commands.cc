@@ -14,7 +14,7 @@
 namespace asterias::mqtt {
 namespace {
 
-Outcome outcome_of(const Fault& fault) { return {fault.reason, std::string(fault.why)}; }
+MqttOutcome outcome_of(const Fault& fault) { return {fault.reason, std::string(fault.why)}; }
 
 bool owns(Store& store, uint64_t holder, const auto& asked) {
     const std::optional<Inbox>& inbox = store.inbox(asked.session);
@@ -22,7 +22,7 @@ bool owns(Store& store, uint64_t holder, const auto& asked) {
 }
 
 // A QoS 2 packet id is stored together with the message, so a resend through any node is detected.
-Outcome take_message(Store& store, const Step& step, bool is_owner) {
+MqttOutcome take_message(Store& store, const Step& step, bool is_owner) {
     const Message& message = step.message.value();
     const std::string receipt = key_of(Table::Receipt, step.session, step.number);
     if (message.qos == 2 && store.get(receipt)) return {};
@@ -44,7 +44,7 @@ Outcome take_message(Store& store, const Step& step, bool is_owner) {
 }
 
 // A repeated PUBREL also succeeds, because MQTT.js would otherwise report its message as failed.
-Outcome release_packet_id(Store& store, const Step& step) {
+MqttOutcome release_packet_id(Store& store, const Step& step) {
     const std::string receipt = key_of(Table::Receipt, step.session, step.number);
     if (!store.get(receipt)) return {};
     store.remove(receipt);
@@ -52,7 +52,7 @@ Outcome release_packet_id(Store& store, const Step& step) {
     return {};
 }
 
-Outcome run_step(Store& store, const Hold& by, const Step& step) {
+MqttOutcome run_step(Store& store, const Hold& by, const Step& step) {
     if (step.verb == Verb::Connect && intrudes_on_bridge(store, step))
         return {Reason::NotAuthorized,
                 "only the present bridge of this name may use this client id"};
@@ -93,7 +93,7 @@ Outcome run_step(Store& store, const Hold& by, const Step& step) {
     }
 }
 
-kv::Reply run_orders(Store& store, const Orders& orders) {
+kv::Reply run_orders(Store& store, const MqttRequestBatch& orders) {
     const std::string key = key_of(Table::Holder, orders.holder);
     auto holder = store.get_as<Holder>(key);
     if (!holder || holder->released_to) return kv::Reply::nil();
@@ -116,7 +116,7 @@ kv::Reply begin_hold(Store& store, const Hold& hold) {
     if (holder.released_to) return kv::Reply::nil();
     store.put_as(key, holder);
     kv::begin_lease(store.run(), lease_of(Lease::Holder, hold.holder),
-                    kHolderTime / milliseconds(1), store.run().context.era);
+                    kGatewayLeaseTime / milliseconds(1), store.run().context.era);
     return kv::Reply::bulk(members::encode(Pages{.feeds = store.feeds()}));
 }
 

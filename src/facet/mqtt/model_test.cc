@@ -13,8 +13,9 @@ namespace {
 struct Bench {
     Bench() { store.run(command_of(Call::Hold, Hold{holder, 1})); }
 
-    Outcome run(Step step, Call call = Call::Orders) {
-        const kv::Command command = command_of(call, Orders{holder, ++sequence, {std::move(step)}});
+    MqttOutcome run(Step step, Call call = Call::Orders) {
+        const kv::Command command =
+            command_of(call, MqttRequestBatch{holder, ++sequence, {std::move(step)}});
         const kv::Reply reply = store.run(command);
         EXPECT_TRUE(store.run(command) == reply && store.last_writes == 0);
         return members::decode<Report>(reply.text).value().outcomes.at(0);
@@ -68,7 +69,7 @@ struct Model {
     }
     void connect(const std::string& name, Client& client) {
         const bool is_clean = prng.chance(0.3);
-        const Outcome outcome =
+        const MqttOutcome outcome =
             bench.run({.verb = Verb::Connect, .name = name, .expiry_s = 60, .is_clean = is_clean});
         if (is_clean) client = {};
         EXPECT_EQ(outcome.is_resumed, client.session != 0);
@@ -135,11 +136,11 @@ struct Model {
         const bool is_known = verb == Verb::Unsubscribe ? client.filters.erase(filter)
                               : verb == Verb::Release   ? client.unreleased.erase(id)
                                                         : std::exchange(client.is_online, false);
-        const Outcome outcome = bench.run({.verb = verb,
-                                           .session = client.session,
-                                           .number = id,
-                                           .name = filter,
-                                           .expiry_s = 60});
+        const MqttOutcome outcome = bench.run({.verb = verb,
+                                               .session = client.session,
+                                               .number = id,
+                                               .name = filter,
+                                               .expiry_s = 60});
         EXPECT_EQ(outcome.reason == Reason::Success, is_known || verb == Verb::Release);
     }
 

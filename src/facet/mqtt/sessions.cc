@@ -57,7 +57,7 @@ void sweep_receipts(Store& store, uint64_t session, Inbox& inbox) {
 
 }  // namespace
 
-Outcome connect(Store& store, const Hold& by, const Step& step) {
+MqttOutcome connect(Store& store, const Hold& by, const Step& step) {
     const std::string client = key_of(Table::Client, step.name);
     uint64_t session = store.find<Number>(client).value_or(Number()).value;
     if (session && !step.may_take_any && session_at(store, session).value().user != step.user)

@@ -6,7 +6,7 @@
 
 namespace asterias::mqtt {
 
-Outcome connect(Store& store, const Hold& by, const Step& step);
+MqttOutcome connect(Store& store, const Hold& by, const Step& step);
 // Requires: a link owns the session. `farewell` is its Disconnect, or null if the link was lost.
 void disconnect(Store& store, uint64_t session, const Step* farewell = nullptr);
 

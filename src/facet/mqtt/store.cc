@@ -5,7 +5,7 @@ namespace {
 
 // A command may read or write kBudget records, which takes about a millisecond.
 constexpr size_t kBudget = 1024, kBytesOfRecord = 512;
-constexpr size_t kLinksOfBell = 512;  // keeps a notification below 4 KiB
+constexpr size_t kLinksOfNotification = 512;  // keeps a notification below 4 KiB
 
 }  // namespace
 
@@ -14,12 +14,13 @@ Store::Store(kv::Run& evaluation)
 
 void Store::finish() {
     inboxes_.write_back(*this);
-    for (const auto& [holder, links] : bells_)
+    for (const auto& [holder, links] : links_to_notify_)
         for (auto link = links.begin(); link != links.end();) {
-            News news;
-            while (link != links.end() && news.links.size() < kLinksOfBell)
+            LinkNotification news;
+            while (link != links.end() && news.links.size() < kLinksOfNotification)
                 news.links.push_back(*link++);
-            kv::ring(run(), bell_of(holder) + std::to_string(news.links[0]), members::encode(news));
+            kv::ring(run(), notification_key_of(holder) + std::to_string(news.links[0]),
+                     members::encode(news));
         }
     if (writes() > 0) store_head(members::encode(head));
 }
@@ -42,7 +43,7 @@ std::optional<Inbox>& Store::inbox(uint64_t session) {
 }
 
 void Store::ring(const Inbox& inbox) {
-    if (inbox.holder) bells_[inbox.holder].insert(inbox.link);
+    if (inbox.holder) links_to_notify_[inbox.holder].insert(inbox.link);
 }
 
 }  // namespace asterias::mqtt

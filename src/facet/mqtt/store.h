@@ -44,7 +44,7 @@ public:
 
 private:
     kv::RecordCache<Inbox> inboxes_;
-    std::map<uint64_t, std::set<uint64_t>> bells_;
+    std::map<uint64_t, std::set<uint64_t>> links_to_notify_;
     size_t spent_ = 0;
 };
 

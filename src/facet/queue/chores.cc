@@ -10,43 +10,47 @@
 namespace asterias::queue {
 namespace {
 
-constexpr size_t kTimerSubjectAt = 9, kTimersStep = 64, kChoresStep = 64;
+constexpr size_t kTimerSubjectAt = 9, kTimersStep = 64, kBackgroundTasksStep = 64;
 constexpr size_t kBudgetOfTimer = 1024;
 
-// Nothing if the chore is done. Otherwise the key from which it goes on, which may be empty.
-std::optional<std::string> work_on(Store& store, Chore chore, std::string_view subject,
-                                   std::string_view from) {
-    if (chore == Chore::Sweep) return sweep(store, subject, from);
-    if (chore == Chore::Govern) return govern_some(store, subject, from);
-    const bool is_done = chore == Chore::Dismiss   ? dismiss(store, number_at(subject, 0))
-                         : chore == Chore::Close   ? close_session(store, subject)
-                         : chore == Chore::Release ? release_holder(store, subject)
-                         : chore == Chore::Forget  ? forget_parcels(store, number_at(subject, 0))
-                         : chore == Chore::Wake    ? wake(store, subject)
-                         : chore == Chore::Serve   ? serve(store, number_at(subject, 0))
-                                                   : unbind_all(store, number_at(subject, 0));
+// Nothing if the task is done. Otherwise the key from which it goes on, which may be empty.
+std::optional<std::string> work_on(Store& store, BackgroundTask background_task,
+                                   std::string_view subject, std::string_view from) {
+    if (background_task == BackgroundTask::Sweep) return sweep(store, subject, from);
+    if (background_task == BackgroundTask::Govern) return govern_some(store, subject, from);
+    const bool is_done =
+        background_task == BackgroundTask::Dismiss   ? dismiss(store, number_at(subject, 0))
+        : background_task == BackgroundTask::Close   ? close_session(store, subject)
+        : background_task == BackgroundTask::Release ? release_holder(store, subject)
+        : background_task == BackgroundTask::Forget  ? forget_parcels(store, number_at(subject, 0))
+        : background_task == BackgroundTask::Wake    ? wake(store, subject)
+        : background_task == BackgroundTask::Serve   ? serve(store, number_at(subject, 0))
+                                                     : unbind_all(store, number_at(subject, 0));
     return is_done ? std::nullopt : std::optional(std::string());
 }
 
-void keep(Store& store, Chore chore, std::string_view subject, std::string_view from) {
-    const std::string key = key_of(Kind::Chore, std::to_underlying(chore), subject);
+void keep(Store& store, BackgroundTask background_task, std::string_view subject,
+          std::string_view from) {
+    const std::string key =
+        key_of(Kind::BackgroundTask, std::to_underlying(background_task), subject);
     const bool is_new = !store.get(key);
     store.head.chores += is_new;
-    // After a further change of the policies, their chore begins anew.
-    if (is_new || !from.empty() || chore == Chore::Govern)
+    // After a further change of the policies, their task begins anew.
+    if (is_new || !from.empty() || background_task == BackgroundTask::Govern)
         store.put(key, Bytes::copy(std::string(" ").append(from)));
 }
 
 void do_stored(Store& store) {
     while (store.head.chores > 0 && store.has_budget()) {
-        const auto found = store.with_prefix(key_of(Kind::Chore), kChoresStep);
+        const auto found = store.with_prefix(key_of(Kind::BackgroundTask), kBackgroundTasksStep);
         CHECK(!found.empty(), "the store has the chores that it counts");
         for (const auto& [key, value] : found) {
             if (!store.has_budget()) return;
-            const auto chore = static_cast<Chore>(key[1]);
+            const auto background_task = static_cast<BackgroundTask>(key[1]);
             const std::string_view subject = key.view().substr(2);
-            if (const auto from = work_on(store, chore, subject, value.view().substr(1))) {
-                keep(store, chore, subject, *from);
+            if (const auto from =
+                    work_on(store, background_task, subject, value.view().substr(1))) {
+                keep(store, background_task, subject, *from);
             } else {
                 store.remove(key.view());
                 --store.head.chores;
@@ -58,7 +62,7 @@ void do_stored(Store& store) {
 
 void fire(Store& store, int64_t at_ms, std::string_view key) {
     const auto kind = static_cast<Kind>(key[0]);
-    if (kind == Kind::Shelf) return on_shelf_timer(store, key);
+    if (kind == Kind::MessageStore) return on_message_timer(store, key);
     if (kind == Kind::Leased) return on_lease_timer(store, key);
     if (kind == Kind::State)
         return void(delete_queue(store, store.queue(number_at(key, 1)).value()));
@@ -99,9 +103,11 @@ void do_timers(Store& store) {
 
 void do_wanted(Store& store) {
     while (!store.wanted.empty() && store.has_budget()) {
-        const auto [chore, subject] = std::move(store.wanted.extract(store.wanted.begin()).value());
-        if (const auto from = work_on(store, chore, subject, {})) {
-            from->empty() ? store.want(chore, subject) : keep(store, chore, subject, *from);
+        const auto [background_task, subject] =
+            std::move(store.wanted.extract(store.wanted.begin()).value());
+        if (const auto from = work_on(store, background_task, subject, {})) {
+            from->empty() ? store.want(background_task, subject)
+                          : keep(store, background_task, subject, *from);
             store.spend();
         }
     }
@@ -111,12 +117,12 @@ void conclude(Store& store) {
     do_wanted(store);
     do_timers(store);
     do_wanted(store);
-    for (const auto& [chore, subject] : std::exchange(store.wanted, {}))
-        keep(store, chore, subject, {});
+    for (const auto& [background_task, subject] : std::exchange(store.wanted, {}))
+        keep(store, background_task, subject, {});
     store.finish();
 }
 
-// Timers and chores have a budget each, so that neither starves the other.
+// Timers and tasks have a budget each, so that neither starves the other.
 void on_timer(Store& store) {
     kv::end_lease(store.run(), kTimerLease);
     store.head.armed_ms = 0;

@@ -5,7 +5,7 @@
 
 namespace asterias::queue {
 
-// Does the chores that the command has caused so far, while its budget lasts.
+// Does the tasks that the command has caused so far, while its budget lasts.
 void do_wanted(Store& store);
 // The end of every write. It also serves the timers that are due, so they keep up with any load.
 void conclude(Store& store);

@@ -168,7 +168,7 @@ Checked<Reply> create(Store& store, const Request& request) {
     // The timer of an unused queue is at its home, where a definition starts it anew.
     if (!is_new && queue.is_remote() && queue.settings().unused_ms != kNone)
         post_definition(store, queue.id, queue.definition);
-    store.want(Chore::Serve, queue.id);
+    store.want(BackgroundTask::Serve, queue.id);
     return reply_with(is_new);
 }
 

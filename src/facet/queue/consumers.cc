@@ -46,7 +46,7 @@ void set_idle(Store& store, const Queue& queue, const std::string& key, Consumer
     is_idle ? ++queue.state.idle : --queue.state.idle;
     is_idle ? store.put(index_key(Kind::Idle, consumer), Bytes::copy(key))
             : store.remove(index_key(Kind::Idle, consumer));
-    if (is_idle && queue.state.ready > 0) store.want(Chore::Serve, queue.id);
+    if (is_idle && queue.state.ready > 0) store.want(BackgroundTask::Serve, queue.id);
 }
 
 void refresh(Store& store, const Queue& queue, const std::string& key, Consumer& consumer) {
@@ -264,7 +264,7 @@ bool wake(Store& store, std::string_view id) {
         consumer.parked = 0;
         if (const auto queue = store.queue(consumer.queue)) {
             refresh(store, *queue, key, consumer);
-            if (!serve(store, queue->id)) store.want(Chore::Serve, queue->id);
+            if (!serve(store, queue->id)) store.want(BackgroundTask::Serve, queue->id);
         }
         store.spend();
     }

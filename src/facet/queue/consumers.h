@@ -26,7 +26,7 @@ std::vector<Claim> claims_from(Store& store, const Bytes& session, uint64_t firs
 // Hands a new message straight to a consumer. False if none can take it.
 bool offer(Store& store, const Queue& queue, Message& message);
 
-// Chores. Each returns true if it is done.
+// Background tasks. Each returns true if it is done.
 bool serve(Store& store, uint64_t queue);
 bool wake(Store& store, std::string_view session);
 bool dismiss(Store& store, uint64_t queue);

@@ -63,7 +63,7 @@ std::vector<Taken> take(Store& store, const Queue& queue, uint64_t count, uint64
     }
     // Clients that wait may have been told that the queue is not empty, and find only expired ones.
     if (taken.empty() && queue.state.ready > 0)
-        kv::ring(store.run(), bell_of_queue(queue.definition.name.view()));
+        kv::ring(store.run(), notification_of_queue(queue.definition.name.view()));
     bury_expired(store, queue, std::move(expired));
     return taken;
 }

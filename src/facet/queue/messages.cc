@@ -42,7 +42,7 @@ std::string refusal_of(const Queue& queue) {
 void make_ready(Store& store, const Queue& queue, Message message) {
     if (queue.state.ready == 0 && !message.has_returned && offer(store, queue, message)) return;
     shelve(store, queue, std::move(message));
-    if (queue.state.idle > 0 || exceeds(queue, 0, 0)) store.want(Chore::Serve, queue.id);
+    if (queue.state.idle > 0 || exceeds(queue, 0, 0)) store.want(BackgroundTask::Serve, queue.id);
 }
 
 // Returns the properties as a consumer would see them.
@@ -289,7 +289,7 @@ Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step
         // An acknowledgement earlier in this command may have made room, which must count.
         if (if_full == IfFull::ServeOthers && queue.state.idle > 0 &&
             refuses(queue, step.content.body.size()) && !serve(store, id))
-            store.want(Chore::Serve, id);
+            store.want(BackgroundTask::Serve, id);
         if (seen) {
             published.id = seen->value;
         } else if (!refuses(queue, step.content.body.size())) {
@@ -426,19 +426,20 @@ void give_back(Store& store, Message message, Return why, uint64_t delay_ms) {
 }
 
 bool must_wait_for_next_command(Store& store, std::string_view key) {
-    if (store.written_bytes() <= kBytesBeforeEndOfDelay || static_cast<Kind>(key[0]) != Kind::Shelf)
+    if (store.written_bytes() <= kBytesBeforeEndOfDelay ||
+        static_cast<Kind>(key[0]) != Kind::MessageStore)
         return false;
     const auto queue = store.queue(number_at(key, 1));
     return queue && queue->definition.holds_delays();
 }
 
-void on_shelf_timer(Store& store, std::string_view key) {
-    auto shelved = store.get_as<Shelved>(key);
+void on_message_timer(Store& store, std::string_view key) {
+    auto shelved = store.get_as<StoredMessage>(key);
     CHECK(shelved.has_value(), "a timer goes with its message");
     Message* const message = &shelved->message;
     const auto queue = store.queue(message->queue);
     const bool is_present =
-        queue && key.starts_with(key_of(Kind::Shelf, queue->id, queue->state.generation));
+        queue && key.starts_with(key_of(Kind::MessageStore, queue->id, queue->state.generation));
     const bool was_delayed = is_present && key == queue->shelf(kDelayedRank, message->position);
     unshelve(store, is_present ? &*queue : nullptr, key, *message);
     if (!is_present) return release_content(store, *message);

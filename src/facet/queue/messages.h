@@ -55,8 +55,8 @@ void give_back(Store& store, Message message, Return why, uint64_t delay_ms = kN
 
 // Whether the timer of the record with this key could write more than the command has left.
 bool must_wait_for_next_command(Store& store, std::string_view key);
-// The timer of a message on a shelf.
-void on_shelf_timer(Store& store, std::string_view key);
+// The timer of a message in the message store.
+void on_message_timer(Store& store, std::string_view key);
 // Drops the oldest messages of a queue that is too long. True if none are left to drop.
 bool trim(Store& store, const Queue& queue);
 // Sends up to `count` dead letters back. A fault says why not even the first one can go.

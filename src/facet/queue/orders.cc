@@ -17,7 +17,7 @@ constexpr size_t kRecordsEnough = 4096, kBytesEnough = 4 * 1024 * 1024;
 constexpr size_t kAtomicBytesEnough = 40 * 1024 * 1024;
 constexpr size_t kFetchedBytes = 1024 * 1024;  // shared by all sessions of a command
 
-bool is_large(const Store& store, const Orders& orders) {
+bool is_large(const Store& store, const QueueRequestBatch& orders) {
     return store.writes() > (orders.is_atomic ? kAtomicRecordsMax : kRecordsEnough) ||
            store.written_bytes() > (orders.is_atomic ? kAtomicBytesEnough : kBytesEnough);
 }
@@ -29,7 +29,8 @@ Bytes ack_timeout_text(const Queue& queue) {
 }
 
 // If the step found only expired messages but the queue is not empty, the step runs again.
-Outcome get_one(Store& store, const Orders& orders, Session& session, const Queue& queue) {
+QueueOutcome get_one(Store& store, const QueueRequestBatch& orders, Session& session,
+                     const Queue& queue) {
     const uint64_t claim = claim_one(store, orders.session, queue);
     if (claim)
         return {.first = claim, .second = queue.state.ready, .text = ack_timeout_text(queue)};
@@ -37,8 +38,8 @@ Outcome get_one(Store& store, const Orders& orders, Session& session, const Queu
     return {};
 }
 
-Checked<Outcome> run_on_queue(Store& store, const Orders& orders, Session& session,
-                              const Step& step) {
+Checked<QueueOutcome> run_on_queue(Store& store, const QueueRequestBatch& orders, Session& session,
+                                   const Step& step) {
     const bool defines = step.verb == Verb::DeclareQueue && !step.has(flag::kPassive);
     if (!defines) TRY(check_place(store, step.name, step.targets.empty() ? 0 : step.targets[0]));
     store.groups = orders.groups;
@@ -47,31 +48,31 @@ Checked<Outcome> run_on_queue(Store& store, const Orders& orders, Session& sessi
                            : find_queue(store, step.name, orders.connection);
     store.groups = 0;
     if (!found && found.error().code == Code::NotFound && step.verb == Verb::DeleteQueue)
-        return Outcome();
+        return QueueOutcome();
     const Queue queue = TRY(found);
     // The declaration holds, but only the home of the queue can count its messages.
     if (queue.is_remote()) return elsewhere();
     switch (step.verb) {
         case Verb::DeclareQueue:
             note_use(store, queue);
-            return Outcome{.first = queue.state.ready, .second = queue.state.consumers};
+            return QueueOutcome{.first = queue.state.ready, .second = queue.state.consumers};
         case Verb::DeleteQueue:
             TRY(check_deletion(queue, step));
-            return Outcome{.first = delete_queue(store, queue)};
+            return QueueOutcome{.first = delete_queue(store, queue)};
         case Verb::Purge:
-            return Outcome{.first = purge(store, queue)};
+            return QueueOutcome{.first = purge(store, queue)};
         case Verb::Get:
             return get_one(store, orders, session, queue);
         default: {
             const uint64_t id = TRY(consume(store, orders.session, queue, step));
-            return Outcome{.first = queue.state.active.empty() ? 0 : id,
-                           .text = ack_timeout_text(queue)};
+            return QueueOutcome{.first = queue.state.active.empty() ? 0 : id,
+                                .text = ack_timeout_text(queue)};
         }
     }
 }
 
-Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, const Step& step,
-                          LastRoute& route) {
+Checked<QueueOutcome> run_step(Store& store, const QueueRequestBatch& orders, Session& session,
+                               const Step& step, LastRoute& route) {
     if (step.verb != Verb::Publish) route.step = nullptr;
     switch (step.verb) {
         case Verb::Open:
@@ -100,9 +101,9 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
             const IfFull if_full = orders.is_atomic ? IfFull::RefuseAll : IfFull::ServeOthers;
             const Published published = TRY(publish(store, step, if_full, route));
             if (published.refusal.empty())
-                return Outcome{.code = published.queues > 0 ? Code::Success : kUnroutable};
+                return QueueOutcome{.code = published.queues > 0 ? Code::Success : kUnroutable};
             if (orders.is_atomic) return fault(Code::PreconditionFailed, published.refusal);
-            return Outcome{.code = kQueueFull};
+            return QueueOutcome{.code = kQueueFull};
         }
         case Verb::Cancel:
             cancel(store, orders.session, step.number);
@@ -123,26 +124,26 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
             break;
         case Verb::Close:
             session.is_closing = true;
-            store.want(Chore::Close, orders.session.view());
+            store.want(BackgroundTask::Close, orders.session.view());
             break;
         case Verb::Nothing:
             break;
     }
-    return Outcome();
+    return QueueOutcome();
 }
 
 // Runs the steps of a request batch. Only an atomic batch returns an error.
-Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
+Checked<> run_steps(Store& store, const QueueRequestBatch& orders, Session& session) {
     session.sequence = orders.sequence;
     session.received = std::clamp(orders.received, session.received, session.next_claim);
     session.outcomes.clear();
     LastRoute route{.must_be_local = true};
     for (session.steps_run = 0; session.steps_run < orders.steps.size();) {
         const uint64_t at = session.steps_run++;
-        Checked<Outcome> result = run_step(store, orders, session, orders.steps[at], route);
+        Checked<QueueOutcome> result = run_step(store, orders, session, orders.steps[at], route);
         if (!result && orders.is_atomic) return std::unexpected(std::move(result.error()));
         if (!result)
-            result = Outcome{at, result.error().code, 0, 0, Bytes::copy(result.error().text)};
+            result = QueueOutcome{at, result.error().code, 0, 0, Bytes::copy(result.error().text)};
         result->step = at;
         if (result->code != Code::Success || result->first || result->second ||
             !result->text.empty())
@@ -156,15 +157,15 @@ Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
             "or 40 MiB (amqp-transaction-records-max); commit more often");
     }
     session.oldest = std::clamp(orders.oldest, session.oldest, session.next_claim);
-    if (session.parked > 0) store.want(Chore::Wake, orders.session.view());
+    if (session.parked > 0) store.want(BackgroundTask::Wake, orders.session.view());
     return {};
 }
 
 // Returns null if the session or the lease of its gateway has ended.
-Session* open_session(Store& store, const Orders& orders) {
+Session* open_session(Store& store, const QueueRequestBatch& orders) {
     if (orders.session.size() != kSessionIdBytes) return nullptr;
-    const auto holder =
-        store.get_as<Number>(key_of(Kind::Holder, orders.session.view().substr(0, kHolderIdBytes)));
+    const auto holder = store.get_as<Number>(
+        key_of(Kind::Holder, orders.session.view().substr(0, kGatewayLeaseIdBytes)));
     if (!holder || holder->value != store.head.epoch) return nullptr;
     Session* session = store.session(orders.session.view());
     if (!session && orders.may_open)
@@ -208,22 +209,23 @@ public:
 
 private:
     struct Entry {
-        Orders orders;
+        QueueRequestBatch orders;
         Report report{};
         std::string_view refusal{};  // points to a string literal
     };
 
     // A batch that cannot be decoded becomes an empty one, which names no session.
     Entry& add(const Bytes& encoded) {
-        Entry& entry = entries_.emplace_back(decode<Orders>(encoded).value_or(Orders()));
-        Orders& orders = entry.orders;
+        Entry& entry =
+            entries_.emplace_back(decode<QueueRequestBatch>(encoded).value_or(QueueRequestBatch()));
+        QueueRequestBatch& orders = entry.orders;
         for (size_t i = 0; i < std::min(orders.steps.size(), orders.targets.size()); ++i)
             orders.steps[i].targets = std::move(orders.targets[i]);
         return entry;
     }
 
     Checked<> run(Entry& entry) {
-        const Orders& orders = entry.orders;
+        const QueueRequestBatch& orders = entry.orders;
         Session* session = open_session(store_, orders);
         if (!session || orders.sequence < session->sequence) {
             entry.refusal = kSessionLost;
@@ -277,10 +279,10 @@ Reply queue_timer(Run& run) {
     queue::Store store(run);
     if (const std::string_view id = run.c.values[0].view(); id == queue::kTimerLease) {
         queue::on_timer(store);
-    } else if (id.size() == queue::kHolderIdBytes) {
+    } else if (id.size() == queue::kGatewayLeaseIdBytes) {
         end_lease(run, id);
         store.remove(queue::key_of(queue::Kind::Holder, id));
-        store.want(queue::Chore::Release, id);
+        store.want(queue::BackgroundTask::Release, id);
     }
     queue::conclude(store);
     return Reply::ok();
@@ -289,13 +291,14 @@ Reply queue_timer(Run& run) {
 // A retry keeps the stored epoch, so a lease from before a restore does not get the new epoch.
 Reply queue_hold(Run& run) {
     const std::string_view id = run.c.values[0].view();
-    if (id.size() != queue::kHolderIdBytes) return Reply::error(kSyntaxError);
+    if (id.size() != queue::kGatewayLeaseIdBytes) return Reply::error(kSyntaxError);
     queue::Store store(run);
     const std::string key = queue::key_of(queue::Kind::Holder, id);
     if (!store.get(key)) store.put(key, queue::encode(queue::Number{store.head.epoch}));
     const auto asked_ms =
         run.c.values.size() > 1 ? to_number<int64_t>(run.c.values[1].view()) : std::nullopt;
-    begin_lease(run, id, asked_ms.value_or(queue::kHolderTime / milliseconds(1)), run.context.era);
+    begin_lease(run, id, asked_ms.value_or(queue::kGatewayLeaseTime / milliseconds(1)),
+                run.context.era);
     queue::conclude(store);
     return Reply::ok();
 }

@@ -1,9 +1,9 @@
 // facet/queue/orders.h: the messages between a gateway and the queue store for AMQP clients.
 // 1. A gateway has one lease, its holder. Each of its connections and channels is a session of that
 //    holder. The end of a session requeues its messages, and deletes its exclusive queues.
-// 2. A session has one request batch (Orders) in flight. If the same sequence number arrives again,
-//    the store only repeats its results. A command may carry the batches of several sessions, and
-//    its reply answers each of them.
+// 2. A session has one request batch (QueueRequestBatch) in flight. If the same sequence number
+//    arrives again, the store only repeats its results. A command may carry the batches of several
+//    sessions, and its reply answers each of them.
 // 3. The store hands a message to a consumer by making it a claim of the consumer's session, under
 //    the next number. A claim stays until a step settles it, so a gateway can fetch it again.
 // 4. A session is notified when it has new claims that it has not asked for. The notification
@@ -28,8 +28,8 @@ enum class Call : int16_t {
 kv::Command command_of(Call call, std::vector<Bytes> words);
 
 // The time of a lease, unless Call::Hold has another one in milliseconds as its second value.
-inline constexpr Duration kHolderTime = seconds(6);
-inline constexpr size_t kHolderIdBytes = 8;
+inline constexpr Duration kGatewayLeaseTime = seconds(6);
+inline constexpr size_t kGatewayLeaseIdBytes = 8;
 inline constexpr size_t kSessionIdBytes = 16;  // a session id begins with its gateway's lease id
 // A session gets no more deliveries while this many have not reached its gateway.
 inline constexpr uint64_t kWindow = 512;
@@ -37,9 +37,13 @@ inline constexpr uint64_t kSettledMax = 512;  // the most deliveries that one st
 inline constexpr uint64_t kNone = UINT64_MAX;
 
 // Names a session's notification. A gateway's lease id gives the prefix for all its sessions.
-inline std::string bell_of_session(std::string_view id) { return std::string("s").append(id); }
+inline std::string notification_of_session(std::string_view id) {
+    return std::string("s").append(id);
+}
 // Names the notification sent when a queue becomes non-empty, or (with a payload) becomes empty.
-inline std::string bell_of_queue(std::string_view name) { return std::string("q").append(name); }
+inline std::string notification_of_queue(std::string_view name) {
+    return std::string("q").append(name);
+}
 
 enum class Verb : uint8_t {
     Nothing,
@@ -87,7 +91,8 @@ struct Step {
     Bytes dedup{};
     std::vector<Bytes> keys{};  // further routing keys
     Content content{};
-    // The ids of its queues, if the gateway has looked them up. They travel in Orders::targets.
+    // The ids of its queues, if the gateway has looked them up. They travel in
+    // QueueRequestBatch::targets.
     std::vector<uint64_t> targets{};
 
     bool has(uint16_t flag) const { return flags & flag; }
@@ -103,7 +108,7 @@ inline size_t Step::bytes() const {
     return sum + content.bytes();
 }
 
-struct Orders {
+struct QueueRequestBatch {
     Bytes session;
     Bytes connection{};  // the session that owns exclusive queues
     uint64_t sequence = 0;
@@ -128,7 +133,7 @@ inline constexpr auto kElsewhere = static_cast<Code>(307);
 // The result of a step. It is omitted for a success with two zeros and no text. For a successful
 // Get or Consume, the text is the queue's consumer timeout in decimal digits, if it has one. For a
 // Consume on a queue with a single active consumer, `first` is the new consumer's ID.
-struct Outcome {
+struct QueueOutcome {
     uint64_t step = 0;
     Code code = Code::Success;
     uint64_t first = 0, second = 0;
@@ -153,8 +158,8 @@ struct Claim {
 struct Report {
     // Later steps did not run, because a step failed or the command grew too large.
     uint64_t steps_run = 0;
-    std::vector<Outcome> outcomes{};
-    std::vector<Claim> claims{};  // with their contents, from Orders::received on
+    std::vector<QueueOutcome> outcomes{};
+    std::vector<Claim> claims{};  // with their contents, from QueueRequestBatch::received on
     uint64_t next_claim = 1;      // the number that the next new claim will get
 
     WIRE_FIELDS(steps_run, outcomes, claims, next_claim)

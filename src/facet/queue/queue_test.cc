@@ -167,9 +167,9 @@ TEST_F(Queues, DeadLettersWithoutARouteNeitherPassALimitNorOutliveAPurge) {
 
 TEST_F(Queues, AnEarlierVersionReadsAWaitingDeadLetterAsItsMessage) {
     const Message message{.id = 7, .content = {{}, Bytes::literal("m")}};
-    EXPECT_EQ(encode(decoded<Message>(encode(Shelved{message, Reason::Expired, 9}))),
+    EXPECT_EQ(encode(decoded<Message>(encode(StoredMessage{message, Reason::Expired, 9}))),
               encode(message));
-    EXPECT_FALSE(decoded<Shelved>(encode(message)).dead_for);
+    EXPECT_FALSE(decoded<StoredMessage>(encode(message)).dead_for);
 }
 
 TEST_F(Queues, EachOfManyFullQueuesMakesItsDeadLetter) {

@@ -33,7 +33,7 @@ struct Bench {
 
 struct TestChannel {
     Bench& bench;
-    Orders orders;
+    QueueRequestBatch orders;
     std::vector<Claim> claims{};  // the claims that the channel has received
 
     TestChannel(Bench& owner, uint64_t number) : bench(owner) {

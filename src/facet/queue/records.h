@@ -15,34 +15,34 @@ namespace asterias::queue {
 
 // A key begins with its table's letter. Each comment gives the rest of the key, then the meaning.
 enum class Kind : char {
-    HostMeta = 'V',      // by the name of a virtual host: an AMQP table, which has no effect
-    Policy = 'P',        // by is_operator and full name
-    Link = 'L',          // by peer: how far the parcels to and from another group have come
-    Parcel = 'M',        // by peer and number: the outbox (groups/parcels.h)
-    Tombstone = 'T',     // by queue: it is deleted, and the owner has not confirmed that
-    Listener = 'a',      // by queue, rank and order: each consumer of a queue
-    Binding = 'b',       // by exchange, words of the pattern, destination and fingerprint
-    Content = 'c',       // by number
-    Definition = 'd',    // by queue
-    Exchange = 'e',      // by number
-    Claim = 'f',         // by session and number
-    Sharers = 'g',       // by content number: how many messages share the content, if several do
-    Holder = 'h',        // by the id of a gateway's lease
-    Inbound = 'i',       // by destination and key of the binding
-    Consumer = 'k',      // by session and number
-    Leased = 'l',        // by number
-    QueueName = 'n',     // by full name
-    Owned = 'o',         // by session and queue
-    Parked = 'p',        // by session, obeys_session() and turn: consumers that wait for room
-    State = 'q',         // by queue
-    Shelf = 'r',         // by queue, generation, rank and position: ready and delayed messages
-    Session = 's',       // by session id
-    Timer = 't',         // by time and key of the record that is due at that time
-    Seen = 'u',          // by queue and deduplication id
-    Host = 'v',          // by name
-    ExchangeName = 'x',  // by full name
-    Idle = 'y',          // by queue, rank and order: consumers that may take a message
-    Chore = 'z',         // by kind of task and subject
+    HostMeta = 'V',        // by the name of a virtual host: an AMQP table, which has no effect
+    Policy = 'P',          // by is_operator and full name
+    Link = 'L',            // by peer: how far the parcels to and from another group have come
+    Parcel = 'M',          // by peer and number: the outbox (groups/parcels.h)
+    Tombstone = 'T',       // by queue: it is deleted, and the owner has not confirmed that
+    Listener = 'a',        // by queue, rank and order: each consumer of a queue
+    Binding = 'b',         // by exchange, words of the pattern, destination and fingerprint
+    Content = 'c',         // by number
+    Definition = 'd',      // by queue
+    Exchange = 'e',        // by number
+    Claim = 'f',           // by session and number
+    Sharers = 'g',         // by content number: how many messages share the content, if several do
+    Holder = 'h',          // by the id of a gateway's lease
+    Inbound = 'i',         // by destination and key of the binding
+    Consumer = 'k',        // by session and number
+    Leased = 'l',          // by number
+    QueueName = 'n',       // by full name
+    Owned = 'o',           // by session and queue
+    Parked = 'p',          // by session, obeys_session() and turn: consumers that wait for room
+    State = 'q',           // by queue
+    MessageStore = 'r',    // by queue, generation, rank and position: ready and delayed messages
+    Session = 's',         // by session id
+    Timer = 't',           // by time and key of the record that is due at that time
+    Seen = 'u',            // by queue and deduplication id
+    Host = 'v',            // by name
+    ExchangeName = 'x',    // by full name
+    Idle = 'y',            // by queue, rank and order: consumers that may take a message
+    BackgroundTask = 'z',  // by kind of task and subject
 };
 
 // Builds a key. An unsigned part is written big-endian, with the width of its type.
@@ -157,7 +157,7 @@ struct State {
 
 // A stored message that is ready or delayed. The fields after `message` are stored only for a dead
 // letter that could not be routed yet, which is delayed until its next attempt.
-struct Shelved {
+struct StoredMessage {
     Message message;
     std::optional<Reason> dead_for{};
     uint64_t pause_ms = 0;  // the pause before the next attempt
@@ -195,7 +195,7 @@ struct Binding {
 
 struct Session {
     uint64_t sequence = 0, steps_run = 0;
-    std::vector<Outcome> outcomes{};
+    std::vector<QueueOutcome> outcomes{};
     uint64_t next_claim = 1, received = 1, oldest = 1;
     uint64_t prefetch = 0, unacked = 0, parked = 0;
     bool is_paused = false, is_closing = false;
@@ -220,7 +220,7 @@ struct Consumer {
 };
 
 // A background task, for work that may be too much for one command. Urgent kinds come first.
-enum class Chore : uint8_t {
+enum class BackgroundTask : uint8_t {
     Dismiss,  // cancels the consumers of a deleted queue
     Close,    // closes a session
     Release,  // closes the sessions of an ended gateway lease

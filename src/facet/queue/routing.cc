@@ -138,7 +138,7 @@ private:
         return *headers_;
     }
 
-    // A binding whose destination is gone stays until its chore has run.
+    // A binding whose destination is gone stays until its task has run.
     bool is_gone(const Binding& binding) {
         const uint64_t id = binding.destination;
         return binding.is_to_exchange ? !store_.find<Exchange>(key_of(Kind::Exchange, id))

@@ -9,7 +9,7 @@ constexpr size_t kEmbeddedBytesMax = 1024;
 constexpr size_t kInlineCopiesBytesMax = 4096, kAlwaysInlineBytes = 64;
 constexpr size_t kFrontStepMax = 128;
 constexpr size_t kSweptPerUnit = 2;  // of the budget
-constexpr size_t kRankAt = 13;       // in the key of a shelf
+constexpr size_t kRankAt = 13;       // in the key of a stored message
 
 // The record is the message, or begins with it.
 void place(Store& store, const Queue& queue, uint16_t rank, const Message& message,
@@ -93,7 +93,7 @@ void shelve_until(Store& store, const Queue& queue, Message message, int64_t at_
     place(store, queue, kDelayedRank, message, message);
 }
 
-void shelve_dead(Store& store, const Queue& queue, Shelved letter) {
+void shelve_dead(Store& store, const Queue& queue, StoredMessage letter) {
     ++queue.state.unrouted;
     count_delayed(queue, letter.message, store.now() + static_cast<int64_t>(letter.pause_ms));
     place(store, queue, kDelayedRank, letter.message, letter);
@@ -170,7 +170,7 @@ uint64_t purge(Store& store, const Queue& queue) {
     State& state = queue.state;
     const uint64_t messages = state.ready + state.delayed;
     if (messages == 0) return 0;
-    store.want(Chore::Sweep, key_of(Kind::Shelf, queue.id, state.generation++));
+    store.want(BackgroundTask::Sweep, key_of(Kind::MessageStore, queue.id, state.generation++));
     state.lanes.clear();
     state.ready = state.delayed = state.unrouted = state.bytes = state.delayed_bytes = 0;
     return messages;

@@ -19,7 +19,7 @@ void load_content(Store& store, Message& message);
 void shelve(Store& store, const Queue& queue, Message message);
 void shelve_until(Store& store, const Queue& queue, Message message, int64_t at_ms);
 // Requires: it is a dead letter.
-void shelve_dead(Store& store, const Queue& queue, Shelved letter);
+void shelve_dead(Store& store, const Queue& queue, StoredMessage letter);
 // Takes the message at this key away, with its timer. `queue` is null if it was purged or deleted.
 void unshelve(Store& store, const Queue* queue, std::string_view key, Message& message);
 // Moves the bound of a lane to its first message, after that has expired.
@@ -49,9 +49,9 @@ std::vector<Message> waiting_messages(Store& store, const Queue& queue, size_t c
 // 0 if no message is ready.
 int64_t oldest_age_ms(Store& store, const Queue& queue);
 
-// Leaves the waiting messages to the chore Sweep, and returns their number.
+// Leaves the waiting messages to the task Sweep, and returns their number.
 uint64_t purge(Store& store, const Queue& queue);
-// That chore. Returns the key to go on from, or nothing if it is done.
+// That task. Returns the key to go on from, or nothing if it is done.
 std::optional<std::string> sweep(Store& store, std::string_view subject, std::string_view from);
 
 }  // namespace asterias::queue

@@ -10,7 +10,7 @@ namespace {
 
 constexpr size_t kBudget = 512;
 // Notifications carry deliveries up to these limits. Beyond them, gateways fetch the deliveries.
-constexpr size_t kNewsBytesMax = 3900, kSessionsWithNewsMax = 256;
+constexpr size_t kNotificationBytesMax = 3900, kNotifiedSessionsMax = 256;
 // Each group counts in a range of its own, so the ID of a dead letter is unique in any queue.
 constexpr uint64_t kNumbersOfGroup = uint64_t{1} << 44;
 
@@ -54,20 +54,22 @@ void Store::finish() {
         if (entry.value && entry.value->home != kOwner && encode(*entry.value) != entry.stored)
             post_definition(*this, number_at(key, 1), *entry.value);
     std::apply([this](auto&... all) { (all.write_back(*this), ...); }, caches_);
-    ring_bells();
+    send_notifications();
     arm_timer();
     const Bytes content = encode(head);
     if (writes() > 0 || content != head_before_) store_head(content);
 }
 
-void Store::ring_bells() {
+void Store::send_notifications() {
     for (const auto& [id, queue] : queues_)
         if (queue.state && queue.had_ready != (queue.state->ready > 0))
-            kv::ring(run(), bell_of_queue(queue.definition->name.view()),
+            kv::ring(run(), notification_of_queue(queue.definition->name.view()),
                      queue.had_ready ? kv::kPresent : Bytes());
     for (auto& [session, news] : news_) {
-        const bool fits = news.bytes <= kNewsBytesMax && news_.size() <= kSessionsWithNewsMax;
-        kv::ring(run(), bell_of_session(session), fits ? encode(news.report, news.bytes) : Bytes());
+        const bool fits =
+            news.bytes <= kNotificationBytesMax && news_.size() <= kNotifiedSessionsMax;
+        kv::ring(run(), notification_of_session(session),
+                 fits ? encode(news.report, news.bytes) : Bytes());
     }
 }
 
@@ -122,11 +124,11 @@ void Store::clear_timer(int64_t at_ms, std::string_view key) {
 void Store::announce(std::string_view session, const Claim& claim) {
     if (senders.contains(Bytes::literal(session))) return;
     auto at = news_.find(session);
-    if (at == news_.end()) at = news_.emplace(session, News()).first;
-    News& news = at->second;
-    news.bytes += claim.message.apart ? kNewsBytesMax + 1 : claim.message.bytes_expected();
+    if (at == news_.end()) at = news_.emplace(session, SessionNotification()).first;
+    SessionNotification& news = at->second;
+    news.bytes += claim.message.apart ? kNotificationBytesMax + 1 : claim.message.bytes_expected();
     news.report.next_claim = claim.number + 1;
-    if (news.bytes <= kNewsBytesMax) news.report.claims.push_back(claim);
+    if (news.bytes <= kNotificationBytesMax) news.report.claims.push_back(claim);
 }
 
 }  // namespace asterias::queue

@@ -52,7 +52,7 @@ struct Queue {
     // True if another group has the messages and the consumers. The state is then empty.
     bool is_remote() const { return definition.home != 0; }
     std::string shelf(uint16_t rank, uint64_t position) const {
-        return key_of(Kind::Shelf, id, state.generation, rank, position);
+        return key_of(Kind::MessageStore, id, state.generation, rank, position);
     }
 };
 
@@ -100,16 +100,18 @@ public:
 
     bool has_budget() const { return budget > 0 && written_bytes() < kBudgetBytes; }
     void spend(size_t messages = 1) { budget -= std::min(budget, messages); }
-    void want(Chore chore, std::string_view subject) { wanted.emplace(chore, subject); }
-    void want(Chore chore, uint64_t subject) {
-        want(chore, key_of(Kind::Chore, subject).substr(1));
+    void want(BackgroundTask background_task, std::string_view subject) {
+        wanted.emplace(background_task, subject);
+    }
+    void want(BackgroundTask background_task, uint64_t subject) {
+        want(background_task, key_of(Kind::BackgroundTask, subject).substr(1));
     }
     // Notifies the session of a new delivery, unless the session has sent the current command.
     void announce(std::string_view session, const Claim& claim);
 
     Head head;
     size_t budget;  // how many more messages, consumers or bindings the command may process
-    std::set<std::pair<Chore, std::string>> wanted;
+    std::set<std::pair<BackgroundTask, std::string>> wanted;
     std::set<Bytes> senders;  // the sessions that have sent this command
     size_t groups = 0;        // how many groups may become the home of a queue that is created now
     bool has_posted = false;  // the command has stored a parcel
@@ -131,19 +133,19 @@ private:
         std::optional<State>& state;
         bool had_ready;  // the queue had ready messages when the command began
     };
-    struct News {
+    struct SessionNotification {
         Report report;
         size_t bytes = 0;
     };
 
-    void ring_bells();
+    void send_notifications();
     void arm_timer();
 
     Bytes head_before_;
     std::tuple<Cache<Definition>, Cache<State>, Cache<Exchange>, Cache<Session>, Cache<Consumer>>
         caches_;
     std::map<uint64_t, Opened> queues_;
-    std::map<std::string, News, std::less<>> news_;
+    std::map<std::string, SessionNotification, std::less<>> news_;
 };
 
 }  // namespace asterias::queue

@@ -85,7 +85,7 @@ Checked<Queue> create_queue(Store& store, Definition definition) {
     if (!queue.is_remote()) return queue;
     post_definition(store, queue.id, queue.definition);
     // Clients that wait for a message of the queue have to wait at its home from now on.
-    kv::ring(store.run(), bell_of_queue(queue.definition.name.view()));
+    kv::ring(store.run(), notification_of_queue(queue.definition.name.view()));
     return queue;
 }
 
@@ -134,7 +134,7 @@ void drop_exchange(Store& store, uint64_t id, const Bytes& name) {
     --store.head.definitions;
     store.remove(key_of(Kind::ExchangeName, name));
     store.erase<Exchange>(key_of(Kind::Exchange, id));
-    store.want(Chore::Unbind, id);
+    store.want(BackgroundTask::Unbind, id);
 }
 
 void drop_binding(Store& store, std::string_view key, uint64_t destination) {
@@ -312,11 +312,11 @@ uint64_t delete_queue(Store& store, const Queue& queue) {
     const uint64_t id = queue.id, messages = purge(store, queue);
     const std::string state_key = key_of(Kind::State, id);
     if (queue.state.unused_at_ms) store.clear_timer(queue.state.unused_at_ms, state_key);
-    if (queue.state.consumers > 0) store.want(Chore::Dismiss, id);
+    if (queue.state.consumers > 0) store.want(BackgroundTask::Dismiss, id);
     if (const Bytes& owner = queue.definition.owner; !owner.empty())
         store.remove(key_of(Kind::Owned, owner, id));
     post_deletion(store, queue);
-    store.want(Chore::Unbind, id);
+    store.want(BackgroundTask::Unbind, id);
     --store.head.definitions;
     store.remove(key_of(Kind::QueueName, queue.definition.name));
     store.erase<Definition>(key_of(Kind::Definition, id));

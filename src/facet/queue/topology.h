@@ -37,7 +37,7 @@ Checked<bool> declare_exchange(Store& store, const Step& step);
 Checked<bool> delete_exchange(Store& store, const Step& step);
 Checked<bool> bind(Store& store, const Step& step, const Bytes& connection);
 Checked<bool> unbind(Store& store, const Step& step, const Bytes& connection);
-// The chore Unbind. True if it is done.
+// The task Unbind. True if it is done.
 bool unbind_all(Store& store, uint64_t id);
 
 }  // namespace asterias::queue

@@ -5,8 +5,8 @@
 // 2. A call to a log group may address any number of its partitions. The reply has one item per
 //    partition, in the same order. Refusing one partition does not affect the others.
 // 3. command_of() builds the command, and kv::answer_in() decodes its reply.
-// 4. A group sends a topic's notification (bell_of()) when the end or the stable offset of one of
-//    its partitions moves, and when the topic is deleted or gets more partitions.
+// 4. A group sends a topic's notification (notification_key_of()) when the end or the stable offset
+//    of one of its partitions moves, and when the topic is deleted or gets more partitions.
 // Threading: pure functions.
 #pragma once
 
@@ -51,10 +51,13 @@ struct Partition {
 constexpr kv::Facet log_group(size_t number) { return kv::bulk_group(kv::Facet::Log, number); }
 // Requires: index >= 0.
 kv::Facet group_of(std::string_view topic, const kv::Striping& striping, int32_t index);
-// Returns the key on which each of a topic's Raft groups notifies readers, in kv::kBellDatabase.
-inline std::string bell_of(std::string_view topic) { return std::string("t").append(topic); }
+// Returns the key on which each of a topic's Raft groups notifies readers, in
+// kv::kNotificationDatabase.
+inline std::string notification_key_of(std::string_view topic) {
+    return std::string("t").append(topic);
+}
 // The notification key in kv::Facet::Topics that signals every change to the list of topics.
-inline constexpr std::string_view kListBell = "list";
+inline constexpr std::string_view kListNotification = "list";
 
 // The numbers are Kafka's error codes. A refused partition is unchanged.
 enum class Refusal : int16_t {
@@ -319,7 +322,7 @@ struct Open {
 
 // While an open transaction with records is idle, its partition repeats a notification that prompts
 // a check whether the coordinator still knows the transaction. The key is this prefix and an Open.
-inline constexpr std::string_view kSilenceBell = "s";
+inline constexpr std::string_view kSilenceNotification = "s";
 inline constexpr int64_t kSilenceMs = 5000;
 
 // Writes the transaction's marker to the partitions that have its records, and blocks a late Open.

@@ -115,7 +115,7 @@ int64_t retain(Log& log) {
 
 }  // namespace
 
-void plan_chores(Log& log) {
+void plan_background_tasks(Log& log) {
     const Policy& policy = log.policy();
     const int64_t now_ms = log.store().now_ms();
     if (policy.limits_age()) {
@@ -130,13 +130,13 @@ void plan_chores(Log& log) {
         log.wake_at(now_ms + std::max(compaction_lag_ms(policy), kRetentionPauseMs));
 }
 
-// The chores may have stopped at the transaction, whose records are older than the marker.
-void plan_chores_behind_marker(Log& log) {
-    plan_chores(log);
+// The tasks may have stopped at the transaction, whose records are older than the marker.
+void plan_tasks_behind_marker(Log& log) {
+    plan_background_tasks(log);
     if (log.head.is_held_up) log.wake_at(log.store().now_ms() + kRetentionPauseMs);
 }
 
-void run_chores(Log& log) {
+void run_background_tasks(Log& log) {
     log.head.armed_ms = 0;
     log.head.is_held_up = log.head.open > 0;
     log.wake_at(retain(log));

@@ -11,13 +11,13 @@
 namespace asterias::topic {
 
 // Both make sure that the timer is set for what has just been appended.
-void plan_chores(Log& log);
-void plan_chores_behind_marker(Log& log);
+void plan_background_tasks(Log& log);
+void plan_tasks_behind_marker(Log& log);
 
 // One step of retention, of compaction and of forgetting producers.
-void run_chores(Log& log);
+void run_background_tasks(Log& log);
 
-// Moves the start to `offset`, or to the end if that is -1. The chores delete what lies before.
+// Moves the start to `offset`, or to the end if that is -1. The tasks delete what lies before.
 Refusal trim(Log& log, int64_t offset);
 
 }  // namespace asterias::topic

@@ -35,7 +35,7 @@ Defaults defaults_in(Store& store) {
 
 Reply announce_change(Store& store) {
     store.head.version = std::max(store.head.version + 1, store.run().context.commit_time.value);
-    kv::ring(store.run(), kListBell);
+    kv::ring(store.run(), kListNotification);
     return Reply::ok();
 }
 
@@ -123,7 +123,7 @@ void delete_topic(Store& store, const Definition& topic) {
             has_batches || table == Table::Small)
             store.remove_range(all, all + '\xFF');
     store.remove(key_of(Table::Name, topic.name));
-    kv::ring(store.run(), bell_of(topic.name));
+    kv::ring(store.run(), notification_key_of(topic.name));
     if (highest < 0) return;
     store.put(key_of(Table::Deleted, topic.name), members::encode(Number{highest}));
     kv::begin_lease(store.run(), timer_of({topic.name, -1}).view(), store.head.producer_kept_ms);
@@ -150,7 +150,8 @@ Reply define(Logs& logs, Definition wanted) {
             : store.get_as<Number>(key_of(Table::Deleted, wanted.name)).value_or(Number{-1}).number;
     store.put(key_of(Table::Name, wanted.name), members::encode(wanted));
     // A reader that waits has to learn of new partitions, which may lie in other groups.
-    if (old && old->partitions < wanted.partitions) kv::ring(store.run(), bell_of(wanted.name));
+    if (old && old->partitions < wanted.partitions)
+        kv::ring(store.run(), notification_key_of(wanted.name));
     if (old || store.head.jumped > 0)
         for_each_log(store, wanted, [&](Log& log, int32_t index) {
             if (!old || index >= old->partitions) log.head.jumped = store.head.jumped;
@@ -164,7 +165,7 @@ Reply on_timer(Logs& logs, const Partition& partition) {
     kv::Run& run = logs.store.run();
     kv::end_lease(run, run.c.values[0].view());
     if (partition.index < 0) logs.store.remove(key_of(Table::Deleted, partition.topic));
-    if (Log* log = logs.find(partition)) run_chores(*log);
+    if (Log* log = logs.find(partition)) run_background_tasks(*log);
     return Reply::ok();
 }
 

@@ -6,7 +6,7 @@ namespace asterias::topic {
 namespace {
 
 // Retention and compaction look at the imported batches after this time.
-constexpr int64_t kImportChoresMs = 1000;
+constexpr int64_t kImportTasksMs = 1000;
 
 // The value of Part::Import.
 struct Imported {
@@ -70,7 +70,7 @@ kv::Reply import_batches(Logs& logs, const Import& request) {
     if (extends) extend_to_end(*log, request);
     const bool trims = head.end == request.to && head.start < request.start;
     if (trims) head.start = request.start;
-    if (extends || trims) log->wake_at(logs.store.now_ms() + kImportChoresMs);
+    if (extends || trims) log->wake_at(logs.store.now_ms() + kImportTasksMs);
     return kv::Reply::number(head.end);
 }
 

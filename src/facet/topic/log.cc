@@ -169,7 +169,7 @@ void Logs::finish() {
     for (auto& [partition, log] : logs_) {
         log.finish();
         if (log.has_moved() && std::exchange(rung, &log.topic()) != &log.topic())
-            kv::ring(store.run(), bell_of(partition.topic));
+            kv::ring(store.run(), notification_key_of(partition.topic));
     }
     store.finish();
 }

@@ -63,7 +63,7 @@ Position store_batch(Log& log, const Bytes& batch, std::optional<int64_t> transa
     const int64_t now_ms = log.store().now_ms();
     const int64_t offset =
         log.add(stamps ? records::with_append_time(batch, now_ms) : batch.compact(), transaction);
-    plan_chores(log);
+    plan_background_tasks(log);
     Position position = log.position();
     position.offset = offset;
     if (stamps) position.timestamp = now_ms;
@@ -195,7 +195,7 @@ void end_transaction(Log& log, const End& end) {
         if (!commits) store.put(log.key(Part::Aborted, *first), kv::kPresent);
         log.add(records::build_marker({end.producer.id, state.epoch}, commits, store.now_ms()),
                 first);
-        plan_chores_behind_marker(log);
+        plan_tasks_behind_marker(log);
     }
     state.number = end.number;
     state.is_open = false;
@@ -213,7 +213,8 @@ int64_t report_silences(Log& log) {
         if (!state || state->seen_ms + kSilenceMs / 2 > store.now_ms()) continue;
         const Open open{
             {log.partition()}, {id, state->epoch}, state->number, state->transactional_id};
-        kv::ring(store.run(), std::string(kSilenceBell).append(members::encode(open).view()));
+        kv::ring(store.run(),
+                 std::string(kSilenceNotification).append(members::encode(open).view()));
     }
     return store.now_ms() + kSilenceMs;
 }

@@ -60,7 +60,8 @@ std::string text_of(const Cursor& cursor) {
     return text;
 }
 
-int64_t Place::offset_in(int32_t partition, const topic::Position& position, int64_t end) const {
+int64_t TopicPosition::offset_in(int32_t partition, const topic::Position& position,
+                                 int64_t end) const {
     switch (kind) {
         case Kind::Latest:
             return end;
@@ -78,13 +79,13 @@ int64_t Place::offset_in(int32_t partition, const topic::Position& position, int
     return named == cursor.end() ? position.start : named->second;
 }
 
-Result<Place> read_place(std::string_view text) {
-    using enum Place::Kind;
-    if (resp::equals_ignoring_case("earliest", text)) return Place{Earliest};
-    if (resp::equals_ignoring_case("latest", text)) return Place{Latest};
+Result<TopicPosition> read_place(std::string_view text) {
+    using enum TopicPosition::Kind;
+    if (resp::equals_ignoring_case("earliest", text)) return TopicPosition{Earliest};
+    if (resp::equals_ignoring_case("latest", text)) return TopicPosition{Latest};
     if (text.contains(':') && !text.starts_with('@'))
-        return Place{.kind = Cursor, .cursor = TRY(read_cursor(text))};
-    Place place{text.starts_with('@') ? Time : text.starts_with('-') ? Last : Offset};
+        return TopicPosition{.kind = Cursor, .cursor = TRY(read_cursor(text))};
+    TopicPosition place{text.starts_with('@') ? Time : text.starts_with('-') ? Last : Offset};
     if (kv::parse_integer(text.substr(place.kind != Offset), place.number) && place.number >= 0)
         return place;
     return fail(Errc::InvalidArgument,

@@ -18,7 +18,7 @@ inline constexpr int64_t kNoOffset = -1;
 Result<Cursor> read_cursor(std::string_view text, int64_t least = 0);
 std::string text_of(const Cursor& cursor);
 
-struct Place {
+struct TopicPosition {
     enum class Kind : uint8_t {
         Earliest,
         Latest,
@@ -40,7 +40,7 @@ struct Place {
     // `end` is the end of the partition, or its stable offset. The result may lie outside it.
     int64_t offset_in(int32_t partition, const topic::Position& position, int64_t end) const;
 };
-Result<Place> read_place(std::string_view text);
+Result<TopicPosition> read_place(std::string_view text);
 
 // The partition that Kafka's Java client chooses for a key, by MurmurHash2.
 int32_t partition_of_key(std::string_view key, int32_t partitions);

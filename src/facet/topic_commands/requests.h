@@ -28,7 +28,7 @@ struct Request {
     std::string name{};
     std::string group{}, prefix{}, after{}, keyspace{};
     std::optional<int32_t> partition{}, partitions{};
-    Place place{};
+    TopicPosition place{};
     Cursor offsets{}, expected{};  // used by TOPIC.COMMIT
     Bytes metadata{};              // likewise
     topic::Import copy{};          // used by TOPIC.IMPORT, without its partition

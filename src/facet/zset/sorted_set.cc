@@ -14,22 +14,23 @@ constexpr size_t kCutBytesLeast = 1024 * 1024;  // of changes, if the names are 
 
 // A position that is compared without a copy. A position shorter than a score is a bound: zeros
 // complete it.
-struct Place {
-    explicit Place(const Bytes& position)
+struct SortPosition {
+    explicit SortPosition(const Bytes& position)
         : score(0), member(position.view().substr(std::min(kScoreBytes, position.size()))) {
         for (size_t i = 0; i < kScoreBytes; ++i)
             score = score << 8 | (i < position.size() ? position[i] : 0);
     }
-    Place(double of, std::string_view name) : score(sortable(of)), member(name) {}
-    explicit Place(const Scored& scored) : Place(scored.score, scored.member.view()) {}
-    auto operator<=>(const Place&) const = default;
+    SortPosition(double of, std::string_view name) : score(sortable(of)), member(name) {}
+    explicit SortPosition(const Scored& scored)
+        : SortPosition(scored.score, scored.member.view()) {}
+    auto operator<=>(const SortPosition&) const = default;
 
     uint64_t score;
     std::string_view member;
 };
 
 Scored scored_at(const Bytes& position) {
-    const uint64_t bits = Place(position).score;
+    const uint64_t bits = SortPosition(position).score;
     return {position.suffix(kScoreBytes), from_sortable(bits)};
 }
 
@@ -44,8 +45,8 @@ std::vector<Pair> positions_of(const std::vector<Scored>& members) {
 
 std::vector<Scored>::const_iterator first_behind(const std::vector<Scored>& sorted,
                                                  const Bytes& position) {
-    return std::ranges::lower_bound(sorted, Place(position), {},
-                                    [](const Scored& scored) { return Place(scored); });
+    return std::ranges::lower_bound(sorted, SortPosition(position), {},
+                                    [](const Scored& scored) { return SortPosition(scored); });
 }
 
 // The bytes that a spread set writes when a member changes: two keys contain its name.
@@ -199,7 +200,7 @@ const std::vector<Scored>& SortedSet::sorted() {
         sorted_.push_back({member.name, score_of(member.value)});
         return true;
     });
-    std::ranges::sort(sorted_, {}, [](const Scored& scored) { return Place(scored); });
+    std::ranges::sort(sorted_, {}, [](const Scored& scored) { return SortPosition(scored); });
     return sorted_;
 }
 
@@ -222,10 +223,10 @@ std::vector<Scored> SortedSet::range(const Interval& interval, size_t limit, Dir
 
 uint64_t SortedSet::rank(const Bytes& position) {
     if (ranks_) return ranks_->rank(position.view());
-    const Place bound(position);
+    const SortPosition bound(position);
     uint64_t earlier = 0;
     members_.visit([&](const Member& member) {
-        earlier += Place(score_of(member.value), member.name.view()) < bound;
+        earlier += SortPosition(score_of(member.value), member.name.view()) < bound;
         return true;
     });
     return earlier;

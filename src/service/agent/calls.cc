@@ -53,7 +53,7 @@ void Calls::launch() {
     }
 }
 
-void Calls::send(uint64_t number, const Call& call) {
+void Calls::send(uint64_t number, const AgentCall& call) {
     if (call.to != host_.self().id) ledger_.sent(call.operation);
     host_.send(call.to, channel_,
                members::encode(CallMessage{false, number, call.operation, call.question}).view());

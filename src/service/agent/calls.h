@@ -43,7 +43,7 @@ public:
     size_t open() const { return flying_.size() + waiting_.size(); }
 
 private:
-    struct Call {
+    struct AgentCall {
         NodeId to;
         uint64_t operation;
         Bytes question;
@@ -53,7 +53,7 @@ private:
     void on_datagram(NodeId from, const Bytes& payload) override;
     void tick() override;
     void launch();
-    void send(uint64_t number, const Call& call);
+    void send(uint64_t number, const AgentCall& call);
     void finish(uint64_t number, const std::optional<Bytes>& answer);
 
     Host& host_;
@@ -61,8 +61,8 @@ private:
     Ledger& ledger_;
     const Serve serve_;
     uint64_t last_number_ = 0;
-    std::map<uint64_t, Call> flying_;
-    std::deque<Call> waiting_;
+    std::map<uint64_t, AgentCall> flying_;
+    std::deque<AgentCall> waiting_;
 };
 
 // The command `cost OPERATION` adds up the ledgers of all members.

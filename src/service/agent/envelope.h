@@ -22,8 +22,9 @@ public:
     // Both references outlive this.
     Envelopes(port::Cipher& cipher, const Member& self) : cipher_(cipher), self_(self) {}
 
-    // `recipient` is a life. Membership has to reach restarted and unknown agents too, so on its
-    // channel it is an id, or 0 for any.
+    // `recipient` is the receiving agent's `life`, a number that changes at each of its starts.
+    // Membership messages must also reach restarted and unknown agents, so on that channel
+    // `recipient` is the agent's ID, or 0 for any agent.
     Bytes seal(uint64_t recipient, Channel channel, std::string_view payload);
     // Errors: Unsupported, Corrupt (no key opens it), AlreadyExists (old, or for another agent).
     Result<Opened> open(std::string_view datagram);

@@ -40,7 +40,7 @@ bool has_owner_of_each(const Placement& placement, const Copies& asked) {
 class SavedPage {
 public:
     // A cursor has the key at which to go on, and the element if it is within that key.
-    struct Place {
+    struct PageCursor {
         Bytes key{}, element{};
         auto fields(this auto& m) { return std::tie(m.key, m.element); }
     };
@@ -49,7 +49,7 @@ public:
         : links_(links), copies_(std::move(copies)), now_ms_(now_ms), deadline_(deadline) {}
 
     // Returns the next cursor, which is empty at the end. Nothing if a copy has failed.
-    port::Task<std::optional<Bytes>> read(Place from) {
+    port::Task<std::optional<Bytes>> read(PageCursor from) {
         Order list{.verb = Verb::Keys, .from = from.key};
         list.mask = Mask::of([](size_t) { return true; }).bytes();
         const auto listed = co_await ask_all(std::move(list));
@@ -65,7 +65,7 @@ public:
         while (!keys.empty() && items_.size() + passed_bytes_ < kSavedPageBytes)
             if (!co_await fetch(keys, from.element)) co_return std::nullopt;
         if (keys.empty() && !end) co_return Bytes();
-        co_return members::encode(Place{keys.empty() ? *end : *keys.begin(), from.element});
+        co_return members::encode(PageCursor{keys.empty() ? *end : *keys.begin(), from.element});
     }
     Bytes take_items() { return items_.take(); }
 
@@ -167,7 +167,7 @@ std::optional<std::vector<std::vector<Item>>> pages_of(const std::vector<kv::Ite
 
 port::Task<Reply> read_for_backup(Links& links, PlacementPtr placement, Bytes cursor,
                                   int64_t now_ms, Instant deadline) {
-    const auto from = members::decode<SavedPage::Place>(cursor);
+    const auto from = members::decode<SavedPage::PageCursor>(cursor);
     if (!from || (!from->key.empty() && from->key.size() < kSegmentBytes))
         co_return Reply::error(kBadCursor);
     Copies copies;

@@ -56,7 +56,7 @@ port::Task<std::monostate> to_end(port::Task<> task) {
 }  // namespace
 
 struct Service::Work {
-    Work(const Parts& parts, Schedule schedule, stream::Timeline timeline)
+    Work(const BackupParts& parts, Schedule schedule, stream::Timeline timeline)
         : shift(parts, std::move(schedule), timeline) {}
     Shift shift;
     Shipper shipper{shift};
@@ -99,7 +99,8 @@ port::Task<> Service::supervise() {
             work_->shift.schedule = *schedule;
         } else if (ships) {
             work_ = std::make_shared<Work>(
-                Parts{access_, *source_, *keeper_, metrics_, pace_, log_}, *schedule, timeline);
+                BackupParts{access_, *source_, *keeper_, metrics_, pace_, log_}, *schedule,
+                timeline);
             access_.scope().spawn("backup.work", work(work_));
         }
         if (work_) co_await watch_source();

@@ -187,7 +187,7 @@ port::Task<bool> Shift::save() {
     co_return false;
 }
 
-void Shift::note(Trouble& trouble, const Result<>& result) {
+void Shift::note(CallFailures& trouble, const Result<>& result) {
     if (!goes_on()) return;
     if (!result) metrics.store_errors.add();
     if (!result && trouble.what.empty()) {
@@ -206,7 +206,7 @@ void Shift::note_loss(const std::string& file) {
 }
 
 std::string Shift::store_trouble() const {
-    for (const Trouble* trouble :
+    for (const CallFailures* trouble :
          {&segment_trouble, &backup_trouble, &reading_trouble, &pruning_trouble})
         if (!trouble->what.empty() && access.now() - trouble->since >= kTroubleShownAfter)
             return trouble->what;

@@ -21,7 +21,7 @@
 namespace asterias::backup {
 
 // These outlive every shift.
-struct Parts {
+struct BackupParts {
     node::ClusterAccess& access;
     stream::LocalSource& source;
     node::StoreKeeper& keeper;
@@ -42,15 +42,15 @@ inline bool is_loss(const Error& error) {
 }
 
 // The calls of one kind that have failed in a row.
-struct Trouble {
+struct CallFailures {
     std::string what;  // the last error, or empty after a success
     Instant since{};
 };
 
-class Shift : public Parts {
+class Shift : public BackupParts {
 public:
-    Shift(const Parts& parts, Schedule ordered, stream::Timeline source_timeline)
-        : Parts(parts), schedule(std::move(ordered)), timeline_(source_timeline) {}
+    Shift(const BackupParts& parts, Schedule ordered, stream::Timeline source_timeline)
+        : BackupParts(parts), schedule(std::move(ordered)), timeline_(source_timeline) {}
 
     // Opens the store, takes over the record, and loads the bases. Returns false if the shift has
     // ended before that.
@@ -71,7 +71,7 @@ public:
     port::Task<Result<>> check_history();
 
     // Counts and logs the result of a call of the store.
-    void note(Trouble& trouble, const Result<>& result);
+    void note(CallFailures& trouble, const Result<>& result);
     // Reports a file that the store has lost, which makes a new backup due.
     void note_loss(const std::string& file);
     // Returns the error of a kind of call that has failed for some seconds, or an empty text.
@@ -86,7 +86,7 @@ public:
     Progress progress;  // without its groups, which are in `tracks`
     Tracks tracks;
     stream::Lineage lineage;  // as of the last stamp
-    Trouble segment_trouble, backup_trouble, reading_trouble, pruning_trouble;
+    CallFailures segment_trouble, backup_trouble, reading_trouble, pruning_trouble;
 
 private:
     port::Task<Result<>> take_over();
@@ -104,7 +104,7 @@ private:
 class Uploads {
 public:
     // The references outlive this object. Await wait_below(1) before destroying it.
-    Uploads(Shift& shift, Trouble& trouble)
+    Uploads(Shift& shift, CallFailures& trouble)
         : shift_(shift), trouble_(trouble), ended_(shift.access.shard()) {}
 
     void put(std::string file, Bytes content, std::function<void()> on_stored = {});
@@ -115,7 +115,7 @@ private:
     port::Task<> upload(std::string file, Bytes content, std::function<void()> on_stored);
 
     Shift& shift_;
-    Trouble& trouble_;
+    CallFailures& trouble_;
     port::Signal ended_;
     size_t running_ = 0, failing_ = 0;
 };

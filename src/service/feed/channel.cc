@@ -31,7 +31,8 @@ std::set<KeyspaceId> owners_of(const std::vector<Part>& parts) {
 // The metric leaves out the subscriptions that every node holds permanently for itself.
 bool is_counted(const Selection& selection) {
     return !kv::has_flag(selection.facet, kv::FacetRow::kWatchedByNodes) &&
-           (selection.facet == kv::Facet::None || selection.filter.text.view() != kv::kBellOfNodes);
+           (selection.facet == kv::Facet::None ||
+            selection.filter.text.view() != kv::kNotificationOfNodes);
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ Reader::~Reader() {
 bool Reader::follow_parts() {
     if (followed_ == tail_->regroupings()) return true;
     bool is_ahead = false;  // the cursor is from a node that has a newer catalogue
-    for (const Place& place : places_) {
+    for (const PartitionCursor& place : places_) {
         const auto found = tail_->strands().find(place.id);
         if (found != tail_->strands().end())
             is_ahead |= found->second.part.is_coming;
@@ -47,14 +47,14 @@ bool Reader::follow_parts() {
 // retired part below the highest one in the cursor has therefore been read.
 bool Reader::add_successors() {
     std::map<KeyspaceId, KeyspaceId> highest;  // by owner
-    for (const Place& place : places_)
+    for (const PartitionCursor& place : places_)
         highest[strand_of(place).part.owner] = place.id;
     std::vector<Part> retired;
-    std::vector<Place> added;
+    std::vector<PartitionCursor> added;
     for (const auto& [id, strand] : tail_->strands()) {
         const Part& part = strand.part;
         if (part.is_coming) continue;
-        if (!std::ranges::binary_search(places_, id, {}, &Place::id)) {
+        if (!std::ranges::binary_search(places_, id, {}, &PartitionCursor::id)) {
             const bool is_new = id > highest[part.owner];
             if (!is_new && part.retired_at) continue;
             const auto precedes = [&part](const Part& other) { return other.precedes(part); };
@@ -64,13 +64,13 @@ bool Reader::add_successors() {
         if (part.retired_at) retired.push_back(part);
     }
     std::ranges::move(added, std::back_inserter(places_));
-    std::ranges::sort(places_, {}, &Place::id);
+    std::ranges::sort(places_, {}, &PartitionCursor::id);
     return true;
 }
 
 void Reader::hold_successors() {
     std::vector<Part> retired;
-    for (Place& place : places_) {
+    for (PartitionCursor& place : places_) {
         const Part& part = strand_of(place).part;
         place.is_held = std::ranges::any_of(retired, [&](auto& one) { return one.precedes(part); });
         if (part.retired_at) retired.push_back(part);
@@ -80,7 +80,7 @@ void Reader::hold_successors() {
 // A part that is held stays, even without events: its successors wait for it, and so for those
 // that precede it.
 bool Reader::drop_ended() {
-    const auto has_ended = [this](const Place& place) {
+    const auto has_ended = [this](const PartitionCursor& place) {
         return !place.is_held && place.at && strand_of(place).part.ends_before(*place.at);
     };
     if (std::erase_if(places_, has_ended) == 0) return false;
@@ -94,13 +94,14 @@ bool Reader::has_next() {
     if (tail_->has_moved() && !gap_) gap_ = Gap::Moved;
     if (gap_ || places_.empty()) return false;
     if (follow_parts()) {
-        for (Place& place : places_)
+        for (PartitionCursor& place : places_)
             if (!place.at && strand_of(place).is_open)
                 place.at = tail_->subscription().reached(place.id);
-        if (std::ranges::all_of(places_, [](const Place& place) { return place.at.has_value(); })) {
+        if (std::ranges::all_of(
+                places_, [](const PartitionCursor& place) { return place.at.has_value(); })) {
             for (bool looks = true; looks; looks = !gap_ && drop_ended())
                 if (find_turn()) return true;
-            is_live_ = !gap_ && std::ranges::all_of(places_, &Place::is_live);
+            is_live_ = !gap_ && std::ranges::all_of(places_, &PartitionCursor::is_live);
         }
     }
     tail_->wake(on_news);
@@ -119,14 +120,14 @@ bool Reader::find_turn() {
 }
 
 std::pair<Part, Event> Reader::next() {
-    Place& place = places_[turn_];
+    PartitionCursor& place = places_[turn_];
     Event event = *first_of(place);
     place.at = event.at.next();
     last_ = event.revision();
     return {strand_of(place).part, std::move(event)};
 }
 
-const Event* Reader::first_of(Place& place) {
+const Event* Reader::first_of(PartitionCursor& place) {
     place.is_live = false;
     if (place.is_held) return nullptr;
     for (Events& events = place.replayed; !events.empty(); events.pop_back())
@@ -143,7 +144,7 @@ const Event* Reader::first_of(Place& place) {
     return nullptr;
 }
 
-const Event* Reader::first_in_tail(Place& place) {
+const Event* Reader::first_in_tail(PartitionCursor& place) {
     const Tail::Strand& tail = strand_of(place);
     const auto position = [](const auto& held) { return held.second.at; };
     for (auto it = std::ranges::lower_bound(tail.events, *place.at, {}, position);
@@ -156,11 +157,11 @@ const Event* Reader::first_in_tail(Place& place) {
     return nullptr;
 }
 
-void Reader::ask(const Place& place) {
+void Reader::ask(const PartitionCursor& place) {
     const auto take = [alive = std::weak_ptr(self_), id = place.id](Replayed replayed) {
         const auto self = alive.lock();
         if (!self) return;
-        const auto asker = std::ranges::find((*self)->places_, id, &Place::id);
+        const auto asker = std::ranges::find((*self)->places_, id, &PartitionCursor::id);
         if (asker == (*self)->places_.end()) return;
         asker->asked.reset();
         if (replayed.status == Replayed::Status::Compacted) asker->refused = Gap::Compacted;
@@ -187,7 +188,7 @@ bool Reader::counts(const Event& event) {
 
 Cursor Reader::cursor() const {
     Cursor cursor;
-    for (const Place& place : places_)
+    for (const PartitionCursor& place : places_)
         cursor.emplace_back(place.id, place.at.value_or(Position()));
     return cursor;
 }
@@ -196,7 +197,7 @@ Cursor Reader::cursor() const {
 bool Reader::has_history() const {
     return !tail_->has_moved() && std::ranges::all_of(tail_->strands(), [this](const auto& one) {
         const auto& [id, strand] = one;
-        const bool is_read = std::ranges::binary_search(places_, id, {}, &Place::id);
+        const bool is_read = std::ranges::binary_search(places_, id, {}, &PartitionCursor::id);
         const bool is_unheard = id != strand.part.owner && !strand.is_open && !strand.losses;
         return !is_read || is_unheard || tail_->subscription().has_history(id);
     });

@@ -49,7 +49,7 @@ public:
     bool has_history() const;
 
 private:
-    struct Place {
+    struct PartitionCursor {
         KeyspaceId id;
         std::optional<Position> at{};  // of the first event that was not returned
         Events replayed{};             // the last one first
@@ -60,7 +60,7 @@ private:
         bool is_held = false;  // a part that precedes it is not read to its end
     };
 
-    const Tail::Strand& strand_of(const Place& place) const {
+    const Tail::Strand& strand_of(const PartitionCursor& place) const {
         return tail_->strands().at(place.id);
     }
     // Brings the places in line with the parts of the tail. False if it cannot, or not yet.
@@ -72,19 +72,19 @@ private:
     void hold_successors();
     // Makes it the turn of a place that has an event, if there is one.
     bool find_turn();
-    const Event* first_of(Place& place);
-    const Event* first_in_tail(Place& place);
-    void ask(const Place& place);
+    const Event* first_of(PartitionCursor& place);
+    const Event* first_in_tail(PartitionCursor& place);
+    void ask(const PartitionCursor& place);
     // False if the event is passed over. Sets gap_ if the reader ends at it.
     bool counts(const Event& event);
 
     Tails& tails_;
     const std::shared_ptr<Tail> tail_;
     const uint16_t database_;
-    std::vector<Place> places_;  // ascending
-    uint64_t followed_ = 0;      // Tail::regroupings
-    size_t turn_ = 0;            // the place that is looked at first
-    kv::Revision last_;          // of the last event that was returned
+    std::vector<PartitionCursor> places_;  // ascending
+    uint64_t followed_ = 0;                // Tail::regroupings
+    size_t turn_ = 0;                      // the place that is looked at first
+    kv::Revision last_;                    // of the last event that was returned
     bool is_live_ = false;
     std::optional<Gap> gap_;
     const std::shared_ptr<Reader*> self_ = std::make_shared<Reader*>(this);  // for replays

@@ -65,7 +65,7 @@ bool has_failed(const Instance& one, std::string_view id) {
 
 }  // namespace
 
-Checker::Checker(const Parts& parts, const SharedCopy& copy)
+Checker::Checker(const NamesParts& parts, const SharedCopy& copy)
     : parts_(parts),
       copy_(copy),
       alarm_(parts.shard, [this] { tick(); }),

@@ -14,7 +14,7 @@ namespace asterias::names {
 
 class Checker {
 public:
-    Checker(const Parts& parts, const SharedCopy& copy);
+    Checker(const NamesParts& parts, const SharedCopy& copy);
 
     // The copy is current, and this node leads in that term.
     void lead(GroupId group, Term term);
@@ -56,7 +56,7 @@ private:
     void report(const Key& key, kv::Command command);
     Instant now() const { return parts_.shard.clock().now(); }
 
-    const Parts& parts_;
+    const NamesParts& parts_;
     const SharedCopy& copy_;
     GroupId group_;
     Term term_;  // 0 while another node leads

@@ -35,7 +35,7 @@ std::optional<CopyFile::Frame> read_frame(wire::Reader& file) {
 
 }  // namespace
 
-CopyFile::CopyFile(const Parts& parts, const SharedCopy& copy)
+CopyFile::CopyFile(const NamesParts& parts, const SharedCopy& copy)
     : parts_(parts),
       copy_(copy),
       path_(parts.directory + "/names"),

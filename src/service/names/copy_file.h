@@ -18,7 +18,7 @@ public:
         std::vector<Bytes> entries;
     };
 
-    CopyFile(const Parts& parts, const SharedCopy& copy);
+    CopyFile(const NamesParts& parts, const SharedCopy& copy);
 
     // Returns the frames up to the first damaged one, and none if there is no file.
     port::Task<std::vector<Frame>> load();
@@ -37,7 +37,7 @@ private:
     std::vector<Bytes> next_links(std::string& after) const;
     std::vector<Bytes> next_rule(std::string& after) const;
 
-    const Parts& parts_;
+    const NamesParts& parts_;
     const SharedCopy& copy_;
     const std::string path_;
     std::unique_ptr<port::File> file_;

@@ -14,8 +14,8 @@ const execute::StreamId kOwnStream(UINT64_MAX);  // client streams count up from
 
 }  // namespace
 
-Follower::Follower(const Parts& parts, SharedCopy& copy, CopyFile& file, Checker& checker,
-                   std::function<void(News)> tell)
+Follower::Follower(const NamesParts& parts, SharedCopy& copy, CopyFile& file, Checker& checker,
+                   std::function<void(DirectoryChanges)> tell)
     : parts_(parts),
       copy_(copy),
       file_(file),
@@ -176,7 +176,7 @@ void Follower::apply(std::vector<Bytes> entries) {
             parts_.log.error(entry.error().context + ", and is left out");
     }
     const Directory& directory = copy_.own().directory;
-    News news{.first_change = directory.next_change()};
+    DirectoryChanges news{.first_change = directory.next_change()};
     const uint64_t rules_version = directory.rules_version();
     copy_.write([&](Copy& copy) {
         copy.revision = position_.revision;

@@ -18,8 +18,8 @@ namespace asterias::names {
 class Follower final : private feed::Listener {
 public:
     // The references outlive it.
-    Follower(const Parts& parts, SharedCopy& copy, CopyFile& file, Checker& checker,
-             std::function<void(News)> tell);
+    Follower(const NamesParts& parts, SharedCopy& copy, CopyFile& file, Checker& checker,
+             std::function<void(DirectoryChanges)> tell);
 
     // With each catalogue. `group` is that of @names, or 0 if the keyspace does not exist.
     void follow(GroupId group, uint64_t recoveries);
@@ -48,11 +48,11 @@ private:
     void finish(const std::string& error);
     void set_state(Copy::State state);
 
-    const Parts& parts_;
+    const NamesParts& parts_;
     SharedCopy& copy_;
     CopyFile& file_;
     Checker& checker_;
-    const std::function<void(News)> tell_;
+    const std::function<void(DirectoryChanges)> tell_;
     GroupId group_;
     uint64_t recoveries_ = 0;
     std::optional<feed::Subscription> subscription_;

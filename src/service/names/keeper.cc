@@ -28,7 +28,7 @@ std::string seconds_text(Duration time) { return std::to_string(time / seconds(1
 
 }  // namespace
 
-Keeper::Keeper(Parts parts, const std::vector<port::Shard*>& shards)
+Keeper::Keeper(NamesParts parts, const std::vector<port::Shard*>& shards)
     : parts_(std::move(parts)),
       follower_(parts_, copy_, file_, checker_, std::bind_front(&Keeper::tell, this)) {
     copy_.write([this](Copy& copy) {
@@ -42,8 +42,8 @@ Keeper::Keeper(Parts parts, const std::vector<port::Shard*>& shards)
         });
 }
 
-void Keeper::tell(News news) {
-    const auto shared = std::make_shared<const News>(std::move(news));
+void Keeper::tell(DirectoryChanges news) {
+    const auto shared = std::make_shared<const DirectoryChanges>(std::move(news));
     for (size_t i = 0; i < views_.size(); ++i)
         parts_.shard.submit(ShardId(i), [&to = views_[i], shared] { to.take(*shared); });
 }

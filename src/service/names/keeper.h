@@ -11,7 +11,7 @@ namespace asterias::names {
 class Keeper {
 public:
     // `shards` lists all shards of the node. They must outlive the keeper.
-    Keeper(Parts parts, const std::vector<port::Shard*>& shards);
+    Keeper(NamesParts parts, const std::vector<port::Shard*>& shards);
 
     // The returned view may only be used on `shard`.
     View& view(ShardId shard) { return views_[shard.value]; }
@@ -23,11 +23,11 @@ public:
     void close();
 
 private:
-    void tell(News news);
+    void tell(DirectoryChanges news);
     void find_in_directory(std::vector<admin::Finding>& found) const;
     admin::Finding finding(admin::FindingCode code, std::string what, std::string next) const;
 
-    const Parts parts_;
+    const NamesParts parts_;
     SharedCopy copy_;
     std::deque<View> views_;
     CopyFile file_{parts_, copy_};

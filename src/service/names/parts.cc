@@ -5,7 +5,7 @@
 
 namespace asterias::names {
 
-void Parts::ask(GroupId group, execute::Request request, execute::Completion done) const {
+void NamesParts::ask(GroupId group, execute::Request request, execute::Completion done) const {
     request.command.keyspace = catalogue::keyspace_of(group);
     router.execute_in(group, std::move(request), std::move(done));
 }

@@ -17,7 +17,7 @@ class Router;
 namespace asterias::names {
 
 // The references outlive the module, and the scope is closed before the module is destroyed.
-struct Parts {
+struct NamesParts {
     port::Shard& shard;
     port::Scope& scope;
     router::Router& router;

@@ -18,7 +18,7 @@ void View::take_answer(const std::string& error) {
     if (asked_.empty() && !waiting_.empty()) ask();
 }
 
-void View::take(const News& news) {
+void View::take(const DirectoryChanges& news) {
     std::vector<Watcher*> woken;
     const auto wake = [&](Watchers::iterator from, Watchers::iterator to) {
         for (auto at = from; at != to; at = watchers_.erase(at))

@@ -18,7 +18,7 @@
 namespace asterias::names {
 
 // The changes that one step has made in the copy.
-struct News {
+struct DirectoryChanges {
     uint64_t first_change = 0, next_change = 0;  // as the directory numbers them
     std::set<std::string> topics{};              // see facet/names/search.h
     bool concerns_all = false;                   // a link has changed
@@ -41,7 +41,7 @@ public:
     // that was acknowledged before this call. The first call in a cluster creates the keyspace.
     void refresh(Refreshed done);
     // From shard 0.
-    void take(const News& news);
+    void take(const DirectoryChanges& news);
     void take_answer(const std::string& error);
 
     // Waits for the next change with a topic. Create it in the turn in which the copy was read.

@@ -208,9 +208,10 @@ void Node::tune(BalanceOptions balance) { cluster_->tune(std::move(balance)); }
 void Node::open_names() {
     NodeShard& first = *members_[0];
     names_ = std::make_unique<names::Keeper>(
-        names::Parts{*shards_[0], *scopes_[0], first.router(), first.feed().channel(), registry_,
-                     log_.named("names"), identity().node, identity().incarnation.value,
-                     options_.directory, options_.checks_running_max},
+        names::NamesParts{*shards_[0], *scopes_[0], first.router(), first.feed().channel(),
+                          registry_, log_.named("names"), identity().node,
+                          identity().incarnation.value, options_.directory,
+                          options_.checks_running_max},
         shards_);
     set_networks(options_);
     cluster_->diagnoser().add_source([this] { return names_->findings(); });

@@ -4,7 +4,7 @@
 
 namespace asterias::router {
 namespace {
-constexpr Duration kNearPatience = milliseconds(250);
+constexpr Duration kNearTimeout = milliseconds(250);
 // How long a node is skipped after it had no replica, and after it failed to answer.
 constexpr Duration kWithoutCopy = seconds(10), kAfterSilence = seconds(1);
 }  // namespace
@@ -48,9 +48,8 @@ void NearReads::send() {
     for (; first_unsent_ < first_ticket_ + reads_.size(); ++first_unsent_) {
         const Read& read = reads_[first_unsent_ - first_ticket_];
         if (!read.done) continue;
-        frames[{read.group, read.node}].push_back({first_unsent_, 0,
-                                                   kNearPatience / milliseconds(1), &read.command,
-                                                   read.stream, read.freshness});
+        frames[{read.group, read.node}].push_back({first_unsent_, 0, kNearTimeout / milliseconds(1),
+                                                   &read.command, read.stream, read.freshness});
     }
     for (const auto& [to, departures] : frames) {
         if (outlet_.forward(to.second, {to.first, shard_.id(), replica::kNearEpoch}, departures))
@@ -102,7 +101,7 @@ void NearReads::tick() {
     const Instant now = shard_.clock().now();
     std::erase_if(passed_over_, [now](const auto& entry) { return entry.second <= now; });
     while (!reads_.empty() &&
-           now >= std::min(reads_.front().begun + kNearPatience, reads_.front().deadline)) {
+           now >= std::min(reads_.front().begun + kNearTimeout, reads_.front().deadline)) {
         if (reads_.front().node != self_) pass_over(reads_.front(), kAfterSilence);
         end(first_ticket_, std::nullopt);
     }

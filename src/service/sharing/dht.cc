@@ -9,13 +9,13 @@ namespace {
 static_assert(dht::kMessageBytesMax <= agent::kPayloadBytesMax);
 static_assert(dht::kTick == agent::kTick);
 
-json::Object cost_of(const dht::Outcome& outcome) {
+json::Object cost_of(const dht::DhtOutcome& outcome) {
     return json::Object()
         .add("messages", outcome.requests + outcome.replies)
         .add("hops", outcome.hops);
 }
 
-Result<std::string> reply_to_put(const dht::Outcome& outcome) {
+Result<std::string> reply_to_put(const dht::DhtOutcome& outcome) {
     if (outcome.copies > 0)
         return json::Object().add("copies", outcome.copies).merge(cost_of(outcome)).text();
     if (outcome.silent > 0)
@@ -24,7 +24,7 @@ Result<std::string> reply_to_put(const dht::Outcome& outcome) {
                                  " keys each (dht-keys-max); wait until some expire");
 }
 
-Result<std::string> reply_to_get(const dht::Outcome& outcome) {
+Result<std::string> reply_to_get(const dht::DhtOutcome& outcome) {
     if (!outcome.value && outcome.silent >= outcome.answered)
         return fail(Errc::Timeout, "no value was found, but " + std::to_string(outcome.silent) +
                                        " of the agents near this key did not answer; try again");
@@ -73,13 +73,14 @@ Result<> Dht::put(const agent::Words& arguments, const agent::Reply& reply) {
                         " bytes (dht-value-bytes-max); share a file, and put its id instead");
     const milliseconds life(TRY(number_of("the life in ms", arguments[2], dht::kLifeMsMax)));
     await(core_.put(arguments[0], arguments[1], life, host_.shard().clock().wall()),
-          [reply](const dht::Outcome& outcome) { reply(reply_to_put(outcome)); });
+          [reply](const dht::DhtOutcome& outcome) { reply(reply_to_put(outcome)); });
     return {};
 }
 
 Result<> Dht::get(const std::string& key, const agent::Reply& reply) {
     TRY(admit(key));
-    await(core_.get(key), [reply](const dht::Outcome& outcome) { reply(reply_to_get(outcome)); });
+    await(core_.get(key),
+          [reply](const dht::DhtOutcome& outcome) { reply(reply_to_get(outcome)); });
     return {};
 }
 
@@ -121,7 +122,7 @@ void Dht::flush() {
         host_.send(to, agent::Channel::Dht, bytes.view());
     }
     keys_.set(static_cast<int64_t>(core_.records().value_count()));
-    for (const dht::Outcome& outcome : core_.take_outcomes())
+    for (const dht::DhtOutcome& outcome : core_.take_outcomes())
         if (const auto waiter = waiting_.extract(outcome.id)) waiter.mapped()(outcome);
 }
 

@@ -16,7 +16,7 @@ namespace asterias::sharing {
 class Dht final : public agent::Part {
 public:
     // The callback may run before the call returns, and never runs after close().
-    using Done = std::function<void(const dht::Outcome&)>;
+    using Done = std::function<void(const dht::DhtOutcome&)>;
 
     explicit Dht(agent::Host& host);
 

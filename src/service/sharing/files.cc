@@ -37,7 +37,7 @@ Files::Files(agent::Host& host, Dht& dht, swarm::Hash hash, IsOwnFile is_own_fil
                host.metrics().counter("asterias_agent_share_wrong_pieces_total",
                                       "Pieces that did not match their hash")},
       scope_(host.shard()),
-      shelf_(context_) {
+      file_records_(context_) {
     host.attach(agent::Channel::Pieces, *this);
     const auto run = [this](auto method) {
         return [this, method](const agent::Words& arguments, const agent::Reply& reply) {
@@ -48,7 +48,7 @@ Files::Files(agent::Host& host, Dht& dht, swarm::Hash hash, IsOwnFile is_own_fil
     host.add_command("fetch", {5, 5, run(&Files::fetch)});
     host.add_command("shares", {0, 1, run(&Files::list)});
     host.add_command("unshare", {1, 1, run(&Files::unshare)});
-    scope_.spawn("sharing.shelf", shelf_.run([this](Order order) {
+    scope_.spawn("sharing.shelf", file_records_.run([this](Order order) {
         if (!transfers_.contains(order.path)) std::ignore = start(std::move(order));
     }));
 }
@@ -57,7 +57,7 @@ port::Task<> Files::close() {
     guests_.clear();
     for (const auto& [path, transfer] : transfers_)
         transfer->stop();
-    shelf_.stop();
+    file_records_.stop();
     co_await scope_.close();
 }
 
@@ -153,7 +153,7 @@ json::Object Files::describe(const Transfer& transfer) const {
     const Order& order = transfer.order();
     const bool is_hidden = order.is_origin && announcing_.contains(order.id);
     return transfer.describe().add("ready", transfer.state() == Transfer::State::Sharing &&
-                                                !is_hidden && !shelf_.is_behind(order.path));
+                                                !is_hidden && !file_records_.is_behind(order.path));
 }
 
 Transfer* Files::holder_of(const std::string& id) const {
@@ -168,9 +168,9 @@ Transfer* Files::holder_of(const std::string& id) const {
 void Files::on_change(const Order& order) {
     const auto found = transfers_.find(order.path);
     if (found != transfers_.end() && found->second->state() == Transfer::State::Sharing)
-        shelf_.keep(order);
+        file_records_.keep(order);
     else
-        shelf_.forget(order.path);
+        file_records_.forget(order.path);
     if (!order.manifest) return;
     const Transfer* holder = holder_of(order.id);
     context_.dht.provide(

@@ -53,7 +53,7 @@ private:
 
     Context context_;
     port::Scope scope_;
-    Shelf shelf_;
+    SharedFileRecords file_records_;
     std::map<std::string, std::shared_ptr<Transfer>> transfers_;  // by path
     std::multiset<std::string> announcing_;                       // ids being announced
     std::map<Link*, Guest> guests_;

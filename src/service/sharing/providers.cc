@@ -25,7 +25,7 @@ std::optional<NodeId> Providers::next() {
     if (found_->is_looking || context_.now() < look_due_) return std::nullopt;
     look_due_ = context_.now() + backoff_.next();
     found_->is_looking = true;
-    context_.dht.find_providers(position_, [found = found_](const dht::Outcome& outcome) {
+    context_.dht.find_providers(position_, [found = found_](const dht::DhtOutcome& outcome) {
         found->is_looking = false;
         found->has_looked = true;
         found->add(outcome.providers);

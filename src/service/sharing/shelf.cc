@@ -23,28 +23,28 @@ struct Record {
 
 }  // namespace
 
-Shelf::Shelf(Context& context)
+SharedFileRecords::SharedFileRecords(Context& context)
     : context_(context),
       folder_(context.host.directory() + "/shares"),
       changed_(context.host.shard()) {}
 
-void Shelf::stop() {
+void SharedFileRecords::stop() {
     is_stopped_ = true;
     changed_.notify();
 }
 
-void Shelf::keep(const Order& order) {
+void SharedFileRecords::keep(const Order& order) {
     changes_[order.path] = members::encode(Record{kRecordFormat, order.path, order.id, order.rate,
                                                   order.is_origin, order.manifest->bytes()});
     changed_.notify();
 }
 
-void Shelf::forget(const std::string& path) {
+void SharedFileRecords::forget(const std::string& path) {
     changes_[path].reset();
     changed_.notify();
 }
 
-port::Task<> Shelf::run(std::function<void(Order)> restore) {
+port::Task<> SharedFileRecords::run(std::function<void(Order)> restore) {
     const auto warn = [this](const std::string& name, const Error& error) {
         context_.host.log().warn(
             without_controls("the record " + folder_ + "/" + name + ": " + error.context));
@@ -74,7 +74,7 @@ port::Task<> Shelf::run(std::function<void(Order)> restore) {
     }
 }
 
-port::Task<Result<Order>> Shelf::load(std::string name) {
+port::Task<Result<Order>> SharedFileRecords::load(std::string name) {
     const Bytes bytes = CO_TRY(co_await port::read_file(context_.disk(), folder_ + "/" + name));
     const Record record = members::decode<Record>(bytes).value_or(Record());
     const auto manifest = swarm::Manifest::parse(record.manifest);
@@ -93,7 +93,7 @@ port::Task<Result<Order>> Shelf::load(std::string name) {
                     .manifest = manifest};
 }
 
-port::Task<Result<>> Shelf::write(std::string name, std::optional<Bytes> record) {
+port::Task<Result<>> SharedFileRecords::write(std::string name, std::optional<Bytes> record) {
     port::Disk& disk = context_.disk();
     if (!record) {
         CO_TRY(co_await disk.remove(folder_ + "/" + name));

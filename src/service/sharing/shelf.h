@@ -12,9 +12,9 @@
 
 namespace asterias::sharing {
 
-class Shelf {
+class SharedFileRecords {
 public:
-    explicit Shelf(Context& context);
+    explicit SharedFileRecords(Context& context);
 
     // Passes on the stored records whose files still have their size, then stores changes until
     // stop(). What `restore` keeps is not written again.

@@ -20,10 +20,10 @@ namespace {
 
 // Calls between the nodes of one site, which the leader of `system` answers.
 constexpr std::string_view kGreetCall = "site-greet", kStatusCall = "site-status";
-constexpr Duration kLeaderPatience = milliseconds(1500);
+constexpr Duration kLeaderTimeout = milliseconds(1500);
 constexpr Duration kGreetInterval = seconds(1), kHurriedInterval = milliseconds(50);
 constexpr Duration kLeadLook = milliseconds(250), kStepPause = milliseconds(100);
-constexpr Duration kStartLook = milliseconds(10), kLevelPatience = seconds(1);
+constexpr Duration kStartLook = milliseconds(10), kLevelTimeout = seconds(1);
 
 bool has_work(const State& state) {
     return state.is_paired() || state.role.phase != Phase::Serving || state.has_late_copies;
@@ -73,7 +73,7 @@ std::vector<std::string> master_key_ids(const node::ClusterAccess& access) {
 // `access` outlives the task.
 port::Task<Result<Bytes>> own_fitness(node::ClusterAccess& access) {
     const auto members = access.catalogue()->nodes;
-    const auto levels = co_await access.call_all(members, node::kLevel, {}, kLevelPatience);
+    const auto levels = co_await access.call_all(members, node::kLevel, {}, kLevelTimeout);
     Fitness own{UINT8_MAX, master_key_ids(access), absent_ring_nodes(access)};
     for (const Result<Bytes>& level : levels)
         own.level = std::min<uint64_t>(own.level, level ? wire::Reader(*level).u8() : 0);
@@ -286,7 +286,7 @@ port::Task<Result<Bytes>> Driver::Impl::ask_leader(std::string_view name, Bytes 
     const node::CataloguePtr known = access.catalogue();
     const catalogue::Member* leader = known->find(access.first().router().leader_of(kSystemGroup));
     if (!leader) co_return fail(Errc::Unavailable, "its keyspace system has no leader");
-    auto reply = co_await access.call(*leader, name, std::move(payload), kLeaderPatience);
+    auto reply = co_await access.call(*leader, name, std::move(payload), kLeaderTimeout);
     if (!reply) co_return fail(Errc::Unavailable, reply.error().context);
     co_return reply;
 }
@@ -295,7 +295,7 @@ port::Task<Result<Bytes>> Driver::Impl::answer_as_leader(std::string_view name, 
     if (!leads_) co_return fail(Errc::Unavailable, "its keyspace system has no leader yet");
     if (name == kGreetCall) co_return co_await greeter.answer(std::move(payload));
     // The status must show an order that the asking node has just stored.
-    co_await access.pause(kLeaderPatience / 2, wire::Reader(payload).u64() - 1);
+    co_await access.pause(kLeaderTimeout / 2, wire::Reader(payload).u64() - 1);
     co_return Bytes::copy(to_json(own_status()).text());
 }
 

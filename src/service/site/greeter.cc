@@ -11,7 +11,7 @@
 namespace asterias::site {
 namespace {
 
-constexpr Duration kPortsLife = seconds(10), kPortsPatience = milliseconds(500);
+constexpr Duration kPortsLife = seconds(10), kPortsTimeout = milliseconds(500);
 
 int64_t millis_of(Duration time) { return time / milliseconds(1); }
 
@@ -28,7 +28,7 @@ port::Task<Contact> Greeter::contact() {
     if (own.addresses.empty() &&
         (http_ports_.empty() || access.now() - ports_asked_at_ > kPortsLife)) {
         ports_asked_at_ = access.now();
-        const auto replies = co_await access.call_reachable(node::kHttp, {}, kPortsPatience);
+        const auto replies = co_await access.call_reachable(node::kHttp, {}, kPortsTimeout);
         for (const auto& [node, text] : replies)
             if (const auto address = port::Address::parse(text.view()))
                 http_ports_[node] = address->port;

@@ -15,7 +15,7 @@ namespace asterias::site {
 class Greeter {
 public:
     // The references outlive this object.
-    struct Parts {
+    struct GreeterParts {
         node::ClusterAccess& access;
         Peer& peer;
         standby::Mirror& mirror;
@@ -23,7 +23,7 @@ public:
         std::function<void(uint64_t epoch)> on_epoch;  // of each greeting that arrives
         Log log;
     };
-    explicit Greeter(Parts parts) : parts_(std::move(parts)) {}
+    explicit Greeter(GreeterParts parts) : parts_(std::move(parts)) {}
 
     // The ports present the certificate of the setting tls-cert.
     void use_own_certificate() { has_own_certificate_ = true; }
@@ -50,7 +50,7 @@ private:
     port::Task<Result<>> react(Greeting greeting, bool is_reply);
     port::Task<> adopt_authority();
 
-    const Parts parts_;
+    const GreeterParts parts_;
     bool has_own_certificate_ = false;
     std::map<NodeId, uint16_t> http_ports_;
     Instant ports_asked_at_{};

@@ -11,7 +11,7 @@ class Link {
 public:
     virtual ~Link() = default;
 
-    struct Call {
+    struct SiteCall {
         Contact peer;
         Bytes request;           // an encoded Request, which the link may send several times
         Duration patience;       // for each connection and each silence within a reply
@@ -19,7 +19,7 @@ public:
     };
     // Tries the addresses in turn, and begins with the one that worked last. Errors: Unavailable if
     // no node could answer, Cancelled, or the other site's own error.
-    virtual port::Task<Result<Bytes>> call(Call call) = 0;
+    virtual port::Task<Result<Bytes>> call(SiteCall call) = 0;
     // Ends the calls in progress, at the latest when their present attempt to connect has ended.
     virtual void interrupt() = 0;
     // The same, and takes no further call.

@@ -6,7 +6,7 @@
 namespace asterias::site {
 namespace {
 
-constexpr Duration kGreetPatience = seconds(2), kStreamPatience = seconds(10);
+constexpr Duration kGreetTimeout = seconds(2), kStreamTimeout = seconds(10);
 constexpr uint64_t kRunBytesMost = kReplyBytesMax / 8;
 
 }  // namespace
@@ -32,8 +32,8 @@ port::Task<Result<Bytes>> Peer::send(Question question, Bytes body) {
     const bool is_urgent = question < Question::Entries || question == Question::Fitness;
     if (!is_urgent && own.role.phase != Phase::Following)
         co_return fail(Errc::Cancelled, "this site no longer follows");
-    Link::Call call{std::move(own.peer), stream::encode(request),
-                    is_urgent ? kGreetPatience : kStreamPatience, is_urgent};
+    Link::SiteCall call{std::move(own.peer), stream::encode(request),
+                        is_urgent ? kGreetTimeout : kStreamTimeout, is_urgent};
     co_return co_await link_->call(std::move(call));
 }
 
@@ -144,7 +144,7 @@ port::Task<Result<Bytes>> Peer::answer_from(stream::Source& source, Question que
 
 port::Task<Result<Founding>> ask_for_founding(Link& link, Token token) {
     const Request request{.invitation = token.invitation, .question = Question::Found};
-    Link::Call call{std::move(token.primary), stream::encode(request), kStreamPatience};
+    Link::SiteCall call{std::move(token.primary), stream::encode(request), kStreamTimeout};
     const auto reply = co_await link.call(std::move(call));
     if (!reply) co_return std::unexpected(reply.error());
     co_return stream::decode<Founding>(*reply);

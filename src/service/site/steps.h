@@ -12,7 +12,7 @@ namespace asterias::site {
 class Steps {
 public:
     // The references outlive this object.
-    struct Parts {
+    struct StepsParts {
         node::ClusterAccess& access;
         stream::LocalSource& stream;
         standby::Mirror& mirror;
@@ -20,7 +20,7 @@ public:
         std::function<bool()> leads;
         Log log;
     };
-    explicit Steps(Parts parts) : parts_(std::move(parts)) {}
+    explicit Steps(StepsParts parts) : parts_(std::move(parts)) {}
 
     // Tries the work of the present phase once, and records its end. A standby follows its primary
     // until its phase changes. Returns false if there is nothing to do but wait.
@@ -36,7 +36,7 @@ private:
     port::Task<Result<Finished>> reopen();
     port::Task<Result<Finished>> promote(bool is_forced);
 
-    const Parts parts_;
+    const StepsParts parts_;
     Role present_;
     Instant since_{};
     std::string obstacle_;

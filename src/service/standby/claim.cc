@@ -10,7 +10,7 @@ namespace asterias::standby {
 namespace {
 
 constexpr int kStoreTries = 8;
-constexpr Duration kSystemPatience = seconds(5);
+constexpr Duration kSystemTimeout = seconds(5);
 
 struct VersionedRecord {
     int64_t version = 0;
@@ -30,7 +30,7 @@ port::Task<Result<kv::Reply>> run_in_system(node::ClusterAccess& access,
     all.op = kv::Op::Batch;
     all.number = catalogue::kMayUseReserve;
     all.batch = std::move(commands);
-    auto outcome = co_await access.ask(kSystemGroup, std::move(all), kSystemPatience);
+    auto outcome = co_await access.ask(kSystemGroup, std::move(all), kSystemTimeout);
     if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
     const kv::Reply& reply = outcome->reply;
     const auto inner = std::ranges::find(reply.items, kv::Reply::Kind::Error, &kv::Reply::kind);

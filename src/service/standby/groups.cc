@@ -9,7 +9,7 @@ namespace asterias::standby {
 namespace {
 
 constexpr size_t kGroupsAtOnce = 16;
-constexpr Duration kOrderPatience = seconds(3), kLeftOutFor = seconds(5);
+constexpr Duration kOrderTimeout = seconds(3), kLeftOutFor = seconds(5);
 // Above the streams of clients and transactions, whose commands may wait for these orders.
 constexpr uint64_t kOrderStreams = uint64_t{7} << 60;
 
@@ -31,7 +31,7 @@ const Report* Groups::report(GroupId group) const {
 
 port::Task<Result<LogIndex>> Groups::give(GroupId group, Order order) {
     order.epoch = claim_.record().epoch;
-    const Duration within = kOrderPatience + microseconds(order.writes.size());
+    const Duration within = kOrderTimeout + microseconds(order.writes.size());
     const execute::StreamId stream(kOrderStreams + group.value);
     const auto outcome = co_await claim_.access().ask(group, command_of(order), within, stream);
     reports_.erase(group);

@@ -60,7 +60,7 @@ private:
     port::Task<Verdict> decide(kv::Reply reply, bool takes_effect,
                                std::vector<kv::Published> published);
     port::Task<Verdict> offer(across::Remote::Result result, int64_t now_ms);
-    // script_locks.cc
+    // These functions lock the keys that the script uses. script_locks.cc defines them.
     bool holds(GroupId group) const { return std::ranges::count(asked_, group) > 0; }
     Failure refusal_for(GroupId group) const;
     bool note_claims(across::Claims& claims);

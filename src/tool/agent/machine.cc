@@ -76,7 +76,7 @@ Result<std::vector<port::Address>> seeds_of(const Options& options) {
     return seeds;
 }
 
-Result<Place> place_of(const Options& options) {
+Result<AgentAddress> place_of(const Options& options) {
     const auto needs_key = [] {
         return fail(Errc::InvalidArgument,
                     "beyond loopback, agents need a key. Create one with asterias peers key new "
@@ -101,7 +101,7 @@ Result<Place> place_of(const Options& options) {
     if (char host[256] = {}; self.name.empty() && ::gethostname(host, sizeof host - 1) == 0)
         self.name = std::string(host).substr(0, 63);
     self.tags = TRY(changed({}, options.tags));
-    return Place{bound, TRY(member_of(card_of(self)))};
+    return AgentAddress{bound, TRY(member_of(card_of(self)))};
 }
 
 bool is_own_file(const std::string& path) {

@@ -11,12 +11,12 @@ Result<std::vector<std::string>> read_keys(const std::string& path);
 // The numeric addresses of --join. A name that cannot be resolved now is left out.
 Result<std::vector<port::Address>> seeds_of(const Options& options);
 
-struct Place {
+struct AgentAddress {
     port::Address bound;
     Member self;  // without life and keys; its port is 0 if that is left to the system
 };
 // Refuses a place beyond loopback without a key.
-Result<Place> place_of(const Options& options);
+Result<AgentAddress> place_of(const Options& options);
 
 // A regular file with one name. In a folder for all users, such as /tmp, it is also this user's.
 bool is_own_file(const std::string& path);

@@ -58,7 +58,7 @@ Result<Holdings> take_holdings(
     const Options& options, port::Shard& shard,
     const std::function<void(std::unique_ptr<port::Connection>)>& accept) {
     Holdings held;
-    Place place = TRY(place_of(options));
+    AgentAddress place = TRY(place_of(options));
     if (!options.key_file.empty()) {
         held.keys.use(TRY(read_keys(options.key_file)));
         place.self.keys = held.keys.fingerprints();

@@ -242,7 +242,7 @@ private:
     Result<> freeze_all() {
         manifest_.left_out.clear();
         std::string told;
-        const Patience patience(options_);
+        const PollTimeout patience(options_);
         for (int attempt = 1;; ++attempt) {
             close_all();
             auto frozen = try_to_freeze_all();

@@ -45,7 +45,7 @@ void Pace::rest(uint64_t bytes, Duration least) {
     std::this_thread::sleep_until(last_);
 }
 
-bool Patience::pause() const {
+bool PollTimeout::pause() const {
     if (Clock::now() - began_ > seconds_) return false;
     std::this_thread::sleep_for(milliseconds(100));
     return true;
@@ -85,7 +85,7 @@ Result<port::Address> BackupCluster::http_address() {
 
 Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string& path) {
     int failures = 0;
-    for (const Patience patience(options_);;) {
+    for (const PollTimeout patience(options_);;) {
         const port::Address address = TRY(http_address());
         auto answer = http_ask(address, method, path, seconds(20));
         if (answer && answer->code < 500) return answer;
@@ -225,7 +225,7 @@ Result<> BackupCluster::close(const FrozenView& view) {
 }
 
 Result<bool> BackupCluster::has_keys(const LiveGroup& group) {
-    for (const Patience patience(options_);;) {
+    for (const PollTimeout patience(options_);;) {
         const FrozenView view = TRY(freeze(group));
         const auto slice = read(view, "");
         TRY(close(view));

@@ -121,9 +121,9 @@ private:
 };
 
 // Limits a polling loop to --timeout.
-class Patience {
+class PollTimeout {
 public:
-    explicit Patience(const BackupOptions& options) : seconds_(options.link.timeout_s) {}
+    explicit PollTimeout(const BackupOptions& options) : seconds_(options.link.timeout_s) {}
     // Sleeps for a moment, or returns false if the time is over.
     bool pause() const;
 

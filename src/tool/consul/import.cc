@@ -76,8 +76,8 @@ struct Entry {
     std::string source;        // the mark, if the instance is a copy
     bool is_of_mesh = false;
 };
-using Place = std::pair<std::string, std::string>;  // a node and a service ID
-using Catalogue = std::map<Place, Entry>;
+using InstanceKey = std::pair<std::string, std::string>;  // a node and a service ID
+using Catalogue = std::map<InstanceKey, Entry>;
 
 json::Object with_pairs(const json::Value& pairs, const std::string& mark = "") {
     std::map<std::string_view, std::string_view> sorted;
@@ -254,12 +254,12 @@ private:
         return index ? *index : "";
     }
 
-    void note(const Place& place, const std::string& why) {
+    void note(const InstanceKey& place, const std::string& why) {
         notes_.push_back(shown(place.second) + " at " + shown(place.first) + ": " + why);
     }
 
     // Returns whether the change was made.
-    Result<bool> write(const Place& place, const std::string& verb, const std::string& body) {
+    Result<bool> write(const InstanceKey& place, const std::string& verb, const std::string& body) {
         if (compares_) {
             note(place, verb == "register" ? "it is missing, or differs" : "Consul has removed it");
             return false;

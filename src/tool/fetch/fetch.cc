@@ -16,7 +16,7 @@ namespace {
 
 struct Thing {
     const char *kind, *unit;
-    Result<fetch::Outcome> (*fetch)(const fetch::Job&);
+    Result<fetch::FetchOutcome> (*fetch)(const fetch::Job&);
     std::string name, as;
 };
 
@@ -77,7 +77,7 @@ Result<int> restore_one_thing(const RestoreOptions& options, const Caller& calle
     auto fetched = thing.fetch({*source, *link, thing.name, thing.as, options.dry_run});
     if (!fetched && fetched.error().code == Errc::NotFound)
         return caller.fail(kCheckFailed, fetched.error().context);
-    fetch::Outcome outcome = TRY(std::move(fetched));
+    fetch::FetchOutcome outcome = TRY(std::move(fetched));
     std::ranges::move(source->notes(), std::back_inserter(outcome.notes));
     for (const std::string& note : outcome.notes)
         caller.tell(note);

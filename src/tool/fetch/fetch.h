@@ -21,16 +21,16 @@ struct Job {
     bool is_dry_run = false;  // ends before the first write
 };
 
-struct Outcome {
+struct FetchOutcome {
     uint64_t count = 0, bytes = 0;        // of the files, messages or records that the cluster has
     std::vector<std::string> left_out{};  // paths of files
     std::vector<std::string> notes{};
 };
 
 // `name` and `as` are the paths of a file, or of folders if `name` ends with a slash.
-Result<Outcome> fetch_files(const Job& job);
-Result<Outcome> fetch_queue(const Job& job);
-Result<Outcome> fetch_topic(const Job& job);
+Result<FetchOutcome> fetch_files(const Job& job);
+Result<FetchOutcome> fetch_queue(const Job& job);
+Result<FetchOutcome> fetch_topic(const Job& job);
 
 // The error for a name that the source lacks. `kind` is a word such as "queue".
 std::unexpected<Error> not_saved(const Job& job, std::string_view kind);

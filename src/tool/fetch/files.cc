@@ -47,7 +47,7 @@ public:
     explicit FileFetch(const Job& job)
         : job_(job), bucket_(job.name.substr(0, job.name.find('/'))) {}
 
-    Result<Outcome> run() {
+    Result<FetchOutcome> run() {
         TRY(job_.source.load({[](std::string_view name) { return name == "@files"; }}));
         const auto saved_bucket = TRY(find_bucket());
         if (!saved_bucket) return not_saved({job_.source, job_.link, bucket_, ""}, "bucket");
@@ -123,7 +123,8 @@ private:
         TRY(take(saved.manifest.content));
         for (const file::Extent& extent : saved.manifest.extents)
             for (uint64_t index = 0; index < chunk::chunks_in(extent.bytes); ++index) {
-                const chunk::Place place{extent.blob, index, striping_.groups_of(extent.blob)};
+                const chunk::ChunkAddress place{extent.blob, index,
+                                                striping_.groups_of(extent.blob)};
                 const Records chunks =
                     TRY(job_.source.records_of(chunk::group(chunk::group_number(place))));
                 const auto stored =
@@ -248,7 +249,7 @@ private:
                            count_text(outcome_.count, "file"));
     }
 
-    Result<Outcome> conclude() {
+    Result<FetchOutcome> conclude() {
         for (const auto& [obstacle, paths] : left_out_) {
             const std::string text =
                 fmt::format("{} {} not restored: {}", shown(join_first(paths, kPathsNamed)),
@@ -273,11 +274,11 @@ private:
     uint64_t small_bytes_ = 0, total_bytes_ = 0, with_attributes_ = 0;
     std::map<Obstacle, std::vector<std::string>> left_out_;
     Progress progress_{"restoring", 0};
-    Outcome outcome_;
+    FetchOutcome outcome_;
 };
 
 }  // namespace
 
-Result<Outcome> fetch_files(const Job& job) { return FileFetch(job).run(); }
+Result<FetchOutcome> fetch_files(const Job& job) { return FileFetch(job).run(); }
 
 }  // namespace asterias::app::fetch

@@ -50,7 +50,7 @@ class QueueFetch {
 public:
     explicit QueueFetch(const Job& job) : job_(job) {}
 
-    Result<Outcome> run() {
+    Result<FetchOutcome> run() {
         const bool exists = TRY(check_target());
         TRY(job_.source.load(
             {[](std::string_view name) { return catalogue::unit_of(name) == "@queues"; }}));
@@ -61,7 +61,7 @@ public:
         if (saved.home > kv::kQueueGroupsMax)
             return fail(Errc::Corrupt, "a record of the backup is malformed");
         const Records home = TRY(job_.source.records_of(queue::facet_of(saved.home)));
-        if (job_.is_dry_run) return Outcome();
+        if (job_.is_dry_run) return FetchOutcome();
         if (!exists) TRY(create(saved));
         if (auto copied = copy_messages(home, id->value); !copied) {
             if (outcome_.count > 0)
@@ -130,14 +130,15 @@ private:
         if (!state) return {};  // its definition was still on the way to its group
         total_ = state->ready + state->delayed + state->unacked;
         TRY(copy_taken_messages(home, id));
-        const auto copy = [&](std::string_view key, queue::Shelved waiting) {
+        const auto copy = [&](std::string_view key, queue::StoredMessage waiting) {
             const bool is_delayed =
                 queue::number_at<uint16_t>(key, kRankAt) == queue::kDelayedRank &&
                 !waiting.dead_for;
             const int64_t delay_ms = is_delayed ? waiting.message.timer_ms - job_.link.now_ms() : 0;
             return add(home, std::move(waiting.message), delay_ms);
         };
-        TRY(home.for_each<queue::Shelved>(key_of(Kind::Shelf, id, state->generation), copy));
+        TRY(home.for_each<queue::StoredMessage>(key_of(Kind::MessageStore, id, state->generation),
+                                                copy));
         return send();
     }
 
@@ -198,11 +199,11 @@ private:
     size_t batch_count_ = 0, batch_bytes_ = 0;
     uint64_t total_ = 0;
     Progress progress_{"restoring", 0};
-    Outcome outcome_;
+    FetchOutcome outcome_;
 };
 
 }  // namespace
 
-Result<Outcome> fetch_queue(const Job& job) { return QueueFetch(job).run(); }
+Result<FetchOutcome> fetch_queue(const Job& job) { return QueueFetch(job).run(); }
 
 }  // namespace asterias::app::fetch

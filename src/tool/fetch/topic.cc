@@ -49,7 +49,7 @@ class TopicFetch {
 public:
     explicit TopicFetch(const Job& job) : job_(job) {}
 
-    Result<Outcome> run() {
+    Result<FetchOutcome> run() {
         TRY(job_.source.load({[](std::string_view name) { return name == "@topics"; }}));
         const auto listed = TRY(find_topic());
         if (!listed) return not_saved(job_, "topic");
@@ -61,7 +61,7 @@ public:
              {{kv::key_of(topic::Table::Small, saved_.id),
                kv::key_of(topic::Table::Batch, saved_.id)}}}));
         TRY(read_decisions());
-        if (job_.is_dry_run) return Outcome();
+        if (job_.is_dry_run) return FetchOutcome();
         TRY(define());
         for (int32_t index = 0; index < saved_.partitions; ++index)
             TRY(copy_partition(index));
@@ -249,11 +249,11 @@ private:
     std::set<std::pair<int64_t, uint64_t>> committed_;  // producers, with their transactions
     size_t chunk_bytes_ = 0;
     Progress progress_{"restoring", 0};
-    Outcome outcome_;
+    FetchOutcome outcome_;
 };
 
 }  // namespace
 
-Result<Outcome> fetch_topic(const Job& job) { return TopicFetch(job).run(); }
+Result<FetchOutcome> fetch_topic(const Job& job) { return TopicFetch(job).run(); }
 
 }  // namespace asterias::app::fetch

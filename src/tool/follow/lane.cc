@@ -82,7 +82,7 @@ Result<bool> Lane::take_over() {
         stored_ = TRY(read_mark());
         const auto found = Mark::parse(stored_);
         if (!found) return false;
-        const Outcome outcome = TRY(transact({}, *found));
+        const TransactOutcome outcome = TRY(transact({}, *found));
         if (outcome.is_outdated) continue;
         if (!outcome.error.empty())
             return fail(Errc::Conflict, "the cluster refused: " + outcome.error);
@@ -95,7 +95,7 @@ Result<bool> Lane::take_over() {
 Result<> Lane::start_anew(Mark mark) {
     const Step forget[] = {{.database = home(), .words = {"DEL", doubts_.hash()}}};
     doubts_ = Doubts(doubts_.hash());
-    const Outcome outcome = TRY(transact(forget, std::move(mark)));
+    const TransactOutcome outcome = TRY(transact(forget, std::move(mark)));
     if (outcome.is_outdated) return outdated(key_);
     if (outcome.error.empty()) return {};
     return fail(Errc::Conflict, "the cluster refused: " + outcome.error);
@@ -103,7 +103,7 @@ Result<> Lane::start_anew(Mark mark) {
 
 // The progress mark is written last, so that it survives a FLUSHALL among the steps. The connection
 // stays in the same database, whether or not the transaction ran.
-Result<Lane::Outcome> Lane::transact(std::span<const Step> steps, Mark next) {
+Result<Lane::TransactOutcome> Lane::transact(std::span<const Step> steps, Mark next) {
     Commands commands = {{"MULTI"}, {"ASTERIAS.EXPECT", key_, stored_}};
     uint64_t selected = home();
     const auto select = [&](uint64_t database) {
@@ -133,9 +133,9 @@ Result<Lane::Outcome> Lane::transact(std::span<const Step> steps, Mark next) {
     const auto replies = TRY(link_.ask_all(std::move(commands), width));
     const resp::Value& reply = replies[0];
     if (reply.is_error()) {
-        if (reply.text.view() != kv::kUnexpected) return Outcome{.error = reply.text.str()};
+        if (reply.text.view() != kv::kUnexpected) return TransactOutcome{.error = reply.text.str()};
         // An earlier attempt whose reply was lost may have written this same progress mark.
-        if (TRY(read_mark()) != text) return Outcome{.is_outdated = true};
+        if (TRY(read_mark()) != text) return TransactOutcome{.is_outdated = true};
     } else if (reply.items.size() != width - 2) {
         return refusal(reply);
     }
@@ -147,14 +147,14 @@ Result<Lane::Outcome> Lane::transact(std::span<const Step> steps, Mark next) {
     for (size_t i = 0; i < steps.size(); ++i)
         doubts_.judge(steps[i], steps[i].probe && !reply.is_error() &&
                                     reply.items[probe_replies[i]].integer >= steps[i].probe->least);
-    return Outcome();
+    return TransactOutcome();
 }
 
 Result<> Lane::commit(std::span<const Step> steps, const Bookmark& resume) {
     if (steps.size() > kFollowStepsMax) return commit_halves(steps, resume);
     Mark next = mark_;
     next.resume = resume;
-    const Outcome outcome = TRY(transact(steps, std::move(next)));
+    const TransactOutcome outcome = TRY(transact(steps, std::move(next)));
     if (outcome.is_outdated) return outdated(key_);
     if (outcome.error.empty()) return {};
     if (errors::is(outcome.error, errors::CrossKeyspace))

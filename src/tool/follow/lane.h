@@ -37,7 +37,7 @@ public:
     bool owns(const KeyName& name) const;
 
 private:
-    struct Outcome {
+    struct TransactOutcome {
         bool is_outdated = false;  // the keyspace had a different progress mark
         std::string error{};       // a command's error, or empty if the transaction took effect
     };
@@ -45,7 +45,7 @@ private:
     uint64_t home() const { return link_.cluster().databases - 1; }
     Result<std::string> read_mark();
     Result<> read_doubts();
-    Result<Outcome> transact(std::span<const Step> steps, Mark next);
+    Result<TransactOutcome> transact(std::span<const Step> steps, Mark next);
     Result<> commit_halves(std::span<const Step> steps, const Bookmark& resume);
     Result<> copy_instead(const Step& step, const Bookmark& resume, const std::string& error);
 

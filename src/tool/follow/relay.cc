@@ -12,7 +12,7 @@ using Clock = Spool::Clock;
 // A round ends at the first pair of limits, or at the larger pair inside a Redis transaction.
 constexpr size_t kRoundSteps = 1000, kRoundBytes = 1024 * 1024;
 constexpr size_t kRoundStepsMost = 100'000, kRoundBytesMost = 64 * 1024 * 1024;
-constexpr Duration kRoundPatience = milliseconds(50), kBetweenSettlements = milliseconds(200);
+constexpr Duration kRoundTimeout = milliseconds(50), kBetweenSettlements = milliseconds(200);
 constexpr size_t kSettledAtOnce = 500;
 // Extra rounds for keys that need copying again while the final drain copies earlier keys.
 constexpr size_t kSpareSettlements = 10;
@@ -82,12 +82,12 @@ Result<> Relay::reach(uint64_t offset) {
 
 // If the connection is lost within a transaction, the next connection reads the round again.
 Result<> Relay::round(uint64_t until) {
-    for (Duration patience = kRoundPatience;; patience = {}) {
+    for (Duration patience = kRoundTimeout;; patience = {}) {
         const bool may_end = !planner_.is_in_transaction();
         if (batch_.steps.size() >= (may_end ? kRoundSteps : kRoundStepsMost) ||
             batch_.bytes >= (may_end ? kRoundBytes : kRoundBytesMost) || read_.offset >= until)
             break;
-        auto command = replication_.next(may_end ? patience : kRoundPatience);
+        auto command = replication_.next(may_end ? patience : kRoundTimeout);
         if (!command && may_end) TRY(apply());
         if (!command) return std::unexpected(std::move(command.error()));
         if (!*command && may_end) break;

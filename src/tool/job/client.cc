@@ -87,7 +87,8 @@ private:
 
 }  // namespace
 
-JobClient::Outcome<JobClient> JobClient::make(const AccessOptions& access, const Caller& caller) {
+JobClient::JobOutcome<JobClient> JobClient::make(const AccessOptions& access,
+                                                 const Caller& caller) {
     return JobClient(TRY(RetryingLink::open(access, caller)), caller);
 }
 
@@ -102,7 +103,7 @@ std::string JobClient::name_for(std::string_view command) {
     return (stem.empty() ? "run" : stem) + "-" + runtime::random_hex(4);
 }
 
-JobClient::Outcome<resp::Value> JobClient::explained(Result<resp::Value> reply) const {
+JobClient::JobOutcome<resp::Value> JobClient::explained(Result<resp::Value> reply) const {
     if (reply) return std::move(*reply);
     std::string& text = reply.error().context;
     int code = exit_code_of(reply.error());
@@ -111,7 +112,7 @@ JobClient::Outcome<resp::Value> JobClient::explained(Result<resp::Value> reply) 
     return std::unexpected(caller_.fail(code, text));
 }
 
-JobClient::Outcome<admin::NodeStatus> JobClient::cluster_status() {
+JobClient::JobOutcome<admin::NodeStatus> JobClient::cluster_status() {
     TRY(doors().enter());
     const auto door = http_port_at(doors().present());
     const auto text =
@@ -120,7 +121,7 @@ JobClient::Outcome<admin::NodeStatus> JobClient::cluster_status() {
     return admin::from_text<admin::NodeStatus>(*text);
 }
 
-JobClient::Outcome<void> JobClient::submit(RespClient::Command command, job::Spec spec) {
+JobClient::JobOutcome<void> JobClient::submit(RespClient::Command command, job::Spec spec) {
     if (spec.token.empty()) spec.token = runtime::random_hex(16);
     command.push_back(job::json_of(spec));
     if (const auto checked = job::read_spec(Bytes::copy(command.back())); !checked)
@@ -129,22 +130,22 @@ JobClient::Outcome<void> JobClient::submit(RespClient::Command command, job::Spe
     return {};
 }
 
-JobClient::Outcome<void> JobClient::start(const std::string& name, job::Spec spec) {
+JobClient::JobOutcome<void> JobClient::start(const std::string& name, job::Spec spec) {
     return submit({"job.run", name}, std::move(spec));
 }
 
-JobClient::Outcome<void> JobClient::schedule(const std::string& name, const std::string& when,
-                                             job::Spec spec) {
+JobClient::JobOutcome<void> JobClient::schedule(const std::string& name, const std::string& when,
+                                                job::Spec spec) {
     return submit({"job.cron", name, when}, std::move(spec));
 }
 
-JobClient::Outcome<json::Value> JobClient::show(const std::string& name) {
+JobClient::JobOutcome<json::Value> JobClient::show(const std::string& name) {
     auto reply = link_.ask({"job.show", name});
     if (!reply && reply.error().code == Errc::NotFound) return json::Value();
     return json::parse_or_null(TRY(explained(std::move(reply))).text.view());
 }
 
-JobClient::Outcome<json::Value> JobClient::list(const std::string& prefix, bool with_ended) {
+JobClient::JobOutcome<json::Value> JobClient::list(const std::string& prefix, bool with_ended) {
     std::vector<json::Value> programs;
     json::Value page;
     do {
@@ -165,7 +166,8 @@ JobClient::Outcome<json::Value> JobClient::list(const std::string& prefix, bool 
     return page;
 }
 
-JobClient::Outcome<json::Value> JobClient::follow(const std::string& name, const Following& how) {
+JobClient::JobOutcome<json::Value> JobClient::follow(const std::string& name,
+                                                     const Following& how) {
     HeldSignals signals(how.passes_signals);
     OutputPrinter printer(how);
     std::string cursor = "0";
@@ -207,7 +209,7 @@ JobClient::Outcome<json::Value> JobClient::follow(const std::string& name, const
     return show(name);
 }
 
-JobClient::Outcome<json::Value> JobClient::wait_until(
+JobClient::JobOutcome<json::Value> JobClient::wait_until(
     const std::string& name, Duration patience,
     const std::function<bool(const json::Value&)>& holds) {
     const auto deadline = JobClock::now() + patience;
@@ -223,17 +225,17 @@ JobClient::Outcome<json::Value> JobClient::wait_until(
     }
 }
 
-JobClient::Outcome<bool> JobClient::kill(const std::string& name, bool at_once) {
+JobClient::JobOutcome<bool> JobClient::kill(const std::string& name, bool at_once) {
     RespClient::Command words{"job.kill", name};
     if (at_once) words.emplace_back("NOW");
     return TRY(ask(words)).integer != 0;
 }
 
-JobClient::Outcome<bool> JobClient::remove(const std::string& name) {
+JobClient::JobOutcome<bool> JobClient::remove(const std::string& name) {
     return TRY(ask({"job.delete", name})).integer != 0;
 }
 
-JobClient::Outcome<void> JobClient::erase(const std::string& name) {
+JobClient::JobOutcome<void> JobClient::erase(const std::string& name) {
     TRY(start(name, {.demand = {.erases = true}}));
     const json::Value done = TRY(wait_until(name, kErasureWait, [](auto&) { return false; }));
     if (done.boolean("refused"))

@@ -15,7 +15,7 @@ namespace asterias::app {
 class JobClient {
 public:
     template <typename T>
-    using Outcome = std::expected<T, int>;
+    using JobOutcome = std::expected<T, int>;
     struct Following {
         bool waits = true;      // until the program has ended; else only for what is stored
         bool confirms = false;  // for a program with Spec::is_followed
@@ -27,44 +27,44 @@ public:
     };
 
     JobClient(RetryingLink link, const Caller& caller) : link_(std::move(link)), caller_(caller) {}
-    static Outcome<JobClient> make(const AccessOptions& access, const Caller& caller);
+    static JobOutcome<JobClient> make(const AccessOptions& access, const Caller& caller);
     // A name that no other program has, such as python3-5f3a9c for /usr/bin/python3.
     static std::string name_for(std::string_view command);
 
     // kCheckFailed: a program of this name has not ended. kRefused: no node can ever run it.
-    Outcome<void> start(const std::string& name, job::Spec spec);
-    Outcome<void> schedule(const std::string& name, const std::string& when, job::Spec spec);
+    JobOutcome<void> start(const std::string& name, job::Spec spec);
+    JobOutcome<void> schedule(const std::string& name, const std::string& when, job::Spec spec);
     // The document of JOB.SHOW, or a null value if there is no such program. It has `state`
     // (waiting, running, scheduled, stopping or ended), `exit_code`, `reason`, and `copies` with
     // `copy`, `state` (waiting, starting, running, listening, stopping or ended), `node`, `host`,
     // `ports`, `restarts`, `exit_code` and `reason`.
-    Outcome<json::Value> show(const std::string& name);
+    JobOutcome<json::Value> show(const std::string& name);
     // The document of JOB.LIST with all its pages: `programs` as in show(), and `nodes`.
-    Outcome<json::Value> list(const std::string& prefix, bool with_ended);
+    JobOutcome<json::Value> list(const std::string& prefix, bool with_ended);
     // Prints the output. Returns the document of show() from behind the last byte.
-    Outcome<json::Value> follow(const std::string& name, const Following& how);
+    JobOutcome<json::Value> follow(const std::string& name, const Following& how);
     // Returns that document once `holds` is true of it, or the program has ended. kFailed: the
     // time is up.
-    Outcome<json::Value> wait_until(const std::string& name, Duration patience,
-                                    const std::function<bool(const json::Value&)>& holds);
+    JobOutcome<json::Value> wait_until(const std::string& name, Duration patience,
+                                       const std::function<bool(const json::Value&)>& holds);
     // Does not wait for the end. Returns false if the program had ended, or does not exist.
-    Outcome<bool> kill(const std::string& name, bool at_once = false);
+    JobOutcome<bool> kill(const std::string& name, bool at_once = false);
     // Forgets a program that has ended, with its output.
-    Outcome<bool> remove(const std::string& name);
+    JobOutcome<bool> remove(const std::string& name);
     // Deletes the directories of this name on all nodes, and forgets its program. kCheckFailed:
     // that program has not ended. kFailed: a node that was down may still have a directory.
-    Outcome<void> erase(const std::string& name);
+    JobOutcome<void> erase(const std::string& name);
 
     // The members of the cluster, as the node at doors().present() sees them.
-    Outcome<admin::NodeStatus> cluster_status();
+    JobOutcome<admin::NodeStatus> cluster_status();
     RedisDoors& doors() { return link_.doors(); }
 
 private:
-    Outcome<resp::Value> ask(RespClient::Command command) {
+    JobOutcome<resp::Value> ask(RespClient::Command command) {
         return explained(link_.ask(std::move(command)));
     }
-    Outcome<resp::Value> explained(Result<resp::Value> reply) const;
-    Outcome<void> submit(RespClient::Command command, job::Spec spec);
+    JobOutcome<resp::Value> explained(Result<resp::Value> reply) const;
+    JobOutcome<void> submit(RespClient::Command command, job::Spec spec);
 
     RetryingLink link_;
     Caller caller_;

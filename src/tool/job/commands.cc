@@ -14,7 +14,7 @@
 namespace asterias::app {
 namespace {
 
-using Code = JobClient::Outcome<int>;
+using Code = JobClient::JobOutcome<int>;
 
 constexpr Duration kPlacementWait = seconds(6);
 constexpr Duration kEndWait = seconds(2 * job::kGraceSecondsMax);
@@ -121,14 +121,14 @@ public:
     }
 
 private:
-    JobClient::Outcome<json::Value> existing() {
+    JobClient::JobOutcome<json::Value> existing() {
         json::Value program = TRY(client_.show(name_));
         if (program.has("state")) return program;
         return std::unexpected(caller_.fail(
             kCheckFailed, "there is no job " + name_ + "; asterias ps --all lists them"));
     }
 
-    JobClient::Outcome<json::Value> follow(JobClient::Following how) {
+    JobClient::JobOutcome<json::Value> follow(JobClient::Following how) {
         if (options_.json)
             how.take = [](uint64_t copy, bool is_error, std::string_view bytes) {
                 print_json(json::Object()

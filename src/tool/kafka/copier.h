@@ -5,7 +5,7 @@
 // 3. A committed offset is cut to the end of the copy, so that no consumer is out of range.
 //
 // Errors: those of Source, Target and Writer. After kEndMoved, a new Copier can resume.
-// Threading: one thread. What Parts refers to must outlive the Copier.
+// Threading: one thread. What CopierParts refers to must outlive the Copier.
 #pragma once
 
 #include "tool/kafka/groups.h"
@@ -24,7 +24,7 @@ struct Copied {
 
 class Copier {
 public:
-    struct Parts {
+    struct CopierParts {
         Job& job;
         Source& source;
         Reader& reader;
@@ -32,7 +32,7 @@ public:
         Writer& writer;
         Copied& copied;
     };
-    explicit Copier(const Parts& parts) : parts_(parts), groups_(parts.target, parts.job) {}
+    explicit Copier(const CopierParts& parts) : parts_(parts), groups_(parts.target, parts.job) {}
 
     // With `follows`, it returns only after is_stop_asked().
     Result<> run(bool follows);
@@ -74,7 +74,7 @@ private:
     int64_t lag() const;
     void show(Progress& progress) const;
 
-    const Parts parts_;
+    const CopierParts parts_;
     GroupCopier groups_;
     std::map<std::string, KnownTopic> topics_;
     std::map<Partition, Track> tracks_;

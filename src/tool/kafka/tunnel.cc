@@ -14,7 +14,7 @@
 namespace asterias::app::from_kafka {
 namespace {
 
-constexpr Duration kBrokerPatience = seconds(10), kBetweenLooksAtLibrary = milliseconds(100);
+constexpr Duration kBrokerTimeout = seconds(10), kBetweenLooksAtLibrary = milliseconds(100);
 constexpr size_t kSizeBytes = 4, kLoginReplyBytesMost = 64 * 1024, kNonceDigits = 32;
 // The key of a request, and its version.
 constexpr uint32_t kSaslHandshake = 17 << 16 | 1, kSaslAuthenticate = 36 << 16;
@@ -67,7 +67,7 @@ private:
     // Passes the reply on in pieces, with its size. librdkafka decides how long to wait for it.
     Result<> exchange(std::string_view request,
                       const std::function<Result<>(std::string_view)>& take) {
-        far_.set_timeout(kBrokerPatience);
+        far_.set_timeout(kBrokerTimeout);
         TRY(far_.write(with_size(request)));
         far_.set_timeout(kBetweenLooksAtLibrary);
         std::string size;
@@ -162,7 +162,7 @@ int Tunnel::connect(int socket, std::string_view broker) {
 
 // Always ends with an error.
 Result<> Tunnel::serve(int near, const port::Address& broker) const {
-    auto far = Socket::connect(broker, kBrokerPatience, tls_);
+    auto far = Socket::connect(broker, kBrokerTimeout, tls_);
     if (!far) {
         const bool is_of_tls = tls_ && Socket::connect(broker, seconds(1));
         return fail(is_of_tls ? Errc::Conflict : Errc::Unavailable, far.error().context);

@@ -23,7 +23,7 @@ using Clock = std::chrono::steady_clock;
 constexpr Duration kIdlePause = milliseconds(100), kTopologyPause = seconds(10);
 // A queue with a backlog is moved for this long before the next queue has its turn.
 constexpr Duration kTurnTime = milliseconds(500);
-constexpr Duration kLeastPatience = seconds(10);
+constexpr Duration kLeastTimeout = seconds(10);
 // The import spends at most about this part of its time on reading the topology again.
 constexpr int kTopologyShare = 10;
 
@@ -314,7 +314,7 @@ Result<int> import_from_broker(const TransferOptions& options, RabbitOptions rab
     Logins logins = TRY(logins_for(url, rabbit.management, access, caller));
     const auto timeout =
         std::chrono::duration_cast<Duration>(std::chrono::duration<double>(options.timeout_s));
-    logins.broker.patience = std::max(timeout, kLeastPatience);
+    logins.broker.patience = std::max(timeout, kLeastTimeout);
     Job job{caller, std::move(rabbit), std::move(logins.broker), timeout};
     auto link = Link::open(options, caller);
     if (!link) return link.error();

@@ -52,7 +52,8 @@ private:
     Result<> write_keys(uint64_t database, const std::vector<std::string>& keys);
     Result<> write_dumped(const std::string& key, const Fetched& found);
     Result<> write_large(const KeyName& name, const Fetched& found, int attempt);
-    Result<Parts> write_parts(const std::string& key, const Fetched& found, Encoding encoding);
+    Result<FetchConsistency> write_parts(const std::string& key, const Fetched& found,
+                                         Encoding encoding);
     Result<uint64_t> extend_checksum(uint64_t from, uint64_t crc);
     Result<> write_libraries();
     Result<> checkpoint();
@@ -203,9 +204,10 @@ Result<> Export::write_dumped(const std::string& key, const Fetched& found) {
 // read by index, and indexes shift, so a list that changed is read again.
 Result<> Export::write_large(const KeyName& name, const Fetched& found, int attempt) {
     const uint64_t begin = file_.size();
-    const Parts parts = TRY(write_parts(name.key, found, rdb::plain_encoding(found.type)));
-    const bool good =
-        parts == Parts::OfOneMoment || (parts == Parts::Changing && found.type != rdb::Type::List);
+    const FetchConsistency parts =
+        TRY(write_parts(name.key, found, rdb::plain_encoding(found.type)));
+    const bool good = parts == FetchConsistency::OfOneMoment ||
+                      (parts == FetchConsistency::Changing && found.type != rdb::Type::List);
     if (good || attempt == kAttemptsForAKey) {
         keys_ += file_.size() > begin;
         if (good) return {};
@@ -219,7 +221,8 @@ Result<> Export::write_large(const KeyName& name, const Fetched& found, int atte
     });
 }
 
-Result<Parts> Export::write_parts(const std::string& key, const Fetched& found, Encoding encoding) {
+Result<FetchConsistency> Export::write_parts(const std::string& key, const Fetched& found,
+                                             Encoding encoding) {
     const uint64_t begin = file_.size();
     rdb::write_key(file_.tail(), key, encoding, found.deadline_ms);
     const uint64_t head_at = file_.size();
@@ -229,7 +232,7 @@ Result<Parts> Export::write_parts(const std::string& key, const Fetched& found, 
     std::optional<rdb::StreamWriter> stream;
     if (found.type == rdb::Type::Stream) stream.emplace();
     Result<> written;
-    const Parts parts =
+    const FetchConsistency parts =
         TRY(fetch_in_parts(link_, key, found.type, [&](const rdb::Element& element) {
             needs_deadlines = element.deadline_ms && encoding != with_deadlines_;
             stream ? stream->add(file_.tail(), element)

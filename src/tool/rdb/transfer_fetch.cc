@@ -206,17 +206,17 @@ Result<> fetch_keys(Link& link, std::span<const std::string> keys, const Take& t
     return {};
 }
 
-Result<Parts> fetch_in_parts(Link& link, const std::string& key, Type type,
-                             const rdb::Visitor& visit) {
+Result<FetchConsistency> fetch_in_parts(Link& link, const std::string& key, Type type,
+                                        const rdb::Visitor& visit) {
     const auto watched = TRY(link.ask({"WATCH", key}));
     if (watched.is_error() && !errors::is(watched, errors::Coordination)) return refusal(watched);
     const uint64_t lost = link.connections_lost();
     const bool whole = TRY(type == Type::Stream ? fetch_stream(link, key, visit)
                                                 : Pages(link, key, type).read(visit));
     const auto exec = TRY(link.ask_all({{"MULTI"}, {"EXISTS", key}, {"EXEC"}}, 3));
-    if (!whole) return Parts::Ended;
+    if (!whole) return FetchConsistency::Ended;
     const bool same = exec[0].items.size() == 1 && link.connections_lost() == lost;
-    return same ? Parts::OfOneMoment : Parts::Changing;
+    return same ? FetchConsistency::OfOneMoment : FetchConsistency::Changing;
 }
 
 }  // namespace asterias::app

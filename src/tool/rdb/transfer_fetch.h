@@ -21,12 +21,12 @@ Result<> fetch_keys(Link& link, std::span<const std::string> keys,
                     const std::function<Result<>(size_t, const Fetched&)>& take);
 
 // Visits the elements of a collection, and no field or member twice.
-enum class Parts : uint8_t {
+enum class FetchConsistency : uint8_t {
     OfOneMoment,
     Changing,  // the key may have been written meanwhile
     Ended,     // by the visitor, or because the key has another type now
 };
-Result<Parts> fetch_in_parts(Link& link, const std::string& key, rdb::Type type,
-                             const rdb::Visitor& visit);
+Result<FetchConsistency> fetch_in_parts(Link& link, const std::string& key, rdb::Type type,
+                                        const rdb::Visitor& visit);
 
 }  // namespace asterias::app

@@ -34,7 +34,7 @@ Result<> verify_drilled(RestoreJob& job) {
 }
 
 // A running server would act outside the node, through its subscriptions for example.
-sql::Outcome<> check_base_backups(RestoreJob& job) {
+sql::SqlOutcome<> check_base_backups(RestoreJob& job) {
     sql::Site site(TRY(JobClient::make(job.options.link.access, job.caller)), job.caller);
     const sql::Servers servers = TRY(site.servers());
     for (const sql::Server& server : servers.all()) {

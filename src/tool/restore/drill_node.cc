@@ -37,7 +37,7 @@ Result<std::unique_ptr<DrillNode>> DrillNode::start(RestoreOptions& options) {
     choose_login(options.link.access);
     const std::string named = TRY(nodes_to_ask(""));
     const port::Address address = TRY(port::Address::parse(named));
-    for (const Patience patience(options); !http_get(address, "/readyz", seconds(5));) {
+    for (const PollTimeout patience(options); !http_get(address, "/readyz", seconds(5));) {
         TRY(self->check_running());
         if (!patience.pause()) return self->failure("does not become ready");
     }

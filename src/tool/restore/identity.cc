@@ -91,7 +91,7 @@ private:
     // Uses one node, because a guest's connection to the Redis port may end with the first part.
     Result<HttpAnswer> ask(const char* method, const std::string& path,
                            const std::string& body = "") {
-        for (const Patience patience(job_.options);;) {
+        for (const PollTimeout patience(job_.options);;) {
             auto answer = http_ask(address_, method, path, kImportTime, body);
             if (answer && answer->code < 500) return answer;
             if (!patience.pause())
@@ -198,7 +198,7 @@ private:
 
     // A node that is down gets the authority later, so the profile then keeps both.
     Result<> wait_for_authority() {
-        for (const Patience patience(job_.options);;) {
+        for (const PollTimeout patience(job_.options);;) {
             auto state = admin::from_text<admin::Security>(TRY(ask("GET", "/v1/secure")).body);
             const bool lacks_nodes =
                 std::erase_if(state.nodes, [](const auto& node) { return node.error.has_value(); });

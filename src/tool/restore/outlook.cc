@@ -145,7 +145,7 @@ void Outlook::note_queue(const kv::Item& item) {
             expires("unused queues", queues_[first_number_of(item)], 0);
     note_message(record_of_table<queue::Claim>(item, Kind::Claim));
     note_message(record_of_table<queue::Leased>(item, Kind::Leased));
-    note_message(record_of_table<queue::Shelved>(item, Kind::Shelf));
+    note_message(record_of_table<queue::StoredMessage>(item, Kind::MessageStore));
 }
 
 void Outlook::note_log(const kv::Item& item) {

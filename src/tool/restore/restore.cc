@@ -148,7 +148,7 @@ private:
     }
 
     Result<> await_settled(Part& part, const std::string& refusal = "") {
-        for (const Patience patience(options_);;) {
+        for (const PollTimeout patience(options_);;) {
             const auto all = TRY(cluster_.keyspaces());
             const auto live =
                 std::ranges::find(all, part.name, [](auto& k) { return k.settings.name; });

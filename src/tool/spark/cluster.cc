@@ -15,7 +15,7 @@ namespace asterias::spark {
 namespace {
 
 constexpr uint64_t kMasterBytes = 640 * job::kMebibyte;
-constexpr Duration kStartPatience = seconds(300), kStopPatience = seconds(120);
+constexpr Duration kStartTimeout = seconds(300), kStopTimeout = seconds(120);
 
 std::string masters_among(const std::vector<port::Address>& nodes, uint16_t port) {
     std::set<std::string> places;
@@ -38,7 +38,7 @@ bool has_failed(const json::Value& program) {
            });
 }
 
-Outcome<size_t> stop_all(Site& site) {
+SparkOutcome<size_t> stop_all(Site& site) {
     const json::Value all = TRY(site.jobs().list(kPrograms, false));
     std::vector<std::string> own;  // users may have named further jobs with this prefix
     for (const json::Value& program : all.array("programs"))
@@ -48,11 +48,11 @@ Outcome<size_t> stop_all(Site& site) {
     for (const std::string& name : own)
         TRY(site.jobs().kill(name));
     for (const std::string& name : own)
-        TRY(site.jobs().wait_until(name, kStopPatience, [](const json::Value&) { return false; }));
+        TRY(site.jobs().wait_until(name, kStopTimeout, [](const json::Value&) { return false; }));
     return own.size();
 }
 
-Outcome<void> start_workers(Site& site, const Pass& pass, const Options& options) {
+SparkOutcome<void> start_workers(Site& site, const Pass& pass, const Options& options) {
     job::Spec worker = program_of("worker", pass, options.memory_bytes);
     worker.command.push_back(std::to_string(options.memory_bytes / job::kMebibyte));
     worker.command.push_back(std::to_string(options.cores));
@@ -67,7 +67,7 @@ Outcome<void> start_workers(Site& site, const Pass& pass, const Options& options
 }
 
 // A worker listens only after it has found the master. Returns the number of workers.
-Outcome<size_t> await_workers(Site& site) {
+SparkOutcome<size_t> await_workers(Site& site) {
     const auto is_ready = [](const json::Value& workers) {
         const size_t listening = copies_in_state(workers, "listening");
         return listening > 0 && listening == workers.array("copies").size();
@@ -80,7 +80,7 @@ Outcome<size_t> await_workers(Site& site) {
         if (master && has_failed(*master)) failed = kMaster;
         return !failed.empty();
     };
-    const json::Value workers = TRY(site.jobs().wait_until(kWorker, kStartPatience, is_settled));
+    const json::Value workers = TRY(site.jobs().wait_until(kWorker, kStartTimeout, is_settled));
     if (is_ready(workers)) return workers.array("copies").size();
     if (failed.empty()) failed = kWorker;
     std::string output;
@@ -93,7 +93,7 @@ Outcome<size_t> await_workers(Site& site) {
     return site.fail(app::kFailed, failed + " does not start: " + reason + "\n" + output);
 }
 
-Outcome<void> up(const Options& options) {
+SparkOutcome<void> up(const Options& options) {
     Site site = TRY(Site::enter(options.access, {"spark up", "--node", options.json}));
     if (TRY(site.is_running(kMaster)) || TRY(site.is_running(kWorker)))
         return site.fail(app::kCheckFailed,
@@ -108,7 +108,7 @@ Outcome<void> up(const Options& options) {
     if (!workers) {
         for (const std::string& name : {kWorker, kMaster})
             if (site.jobs().kill(name, true))
-                std::ignore = site.jobs().wait_until(name, kStopPatience,
+                std::ignore = site.jobs().wait_until(name, kStopTimeout,
                                                      [](const json::Value&) { return false; });
         return std::unexpected(workers.error());
     }
@@ -120,7 +120,7 @@ Outcome<void> up(const Options& options) {
     return {};
 }
 
-Outcome<void> down(const Options& options) {
+SparkOutcome<void> down(const Options& options) {
     Site site = TRY(Site::enter(options.access, {"spark down", "--node", options.json}));
     const size_t stopped = TRY(stop_all(site));
     if (options.json)
@@ -130,7 +130,7 @@ Outcome<void> down(const Options& options) {
     return {};
 }
 
-int exit_code_for(const Outcome<void>& done) { return done ? app::kDone : done.error(); }
+int exit_code_for(const SparkOutcome<void>& done) { return done ? app::kDone : done.error(); }
 
 }  // namespace
 

@@ -20,7 +20,7 @@ void add_words(job::Spec& spec, const std::vector<std::string>& words) {
 }
 
 // Adds a local file to the job, and returns its name in the driver's folder.
-Outcome<std::string> add_input(const Site& site, job::Spec& spec, const std::string& path) {
+SparkOutcome<std::string> add_input(const Site& site, job::Spec& spec, const std::string& path) {
     const auto content = app::read_input(path, job::kSpecBytesMax);
     if (!content) return site.fail(app::kUsage, content.error().context);
     if (content->size() > job::kSpecBytesMax)
@@ -35,7 +35,7 @@ Outcome<std::string> add_input(const Site& site, job::Spec& spec, const std::str
 }
 
 // The driver and its tasks act as the user of this command.
-Outcome<void> add_login(const Site& site, job::Spec& spec) {
+SparkOutcome<void> add_login(const Site& site, job::Spec& spec) {
     const std::string nodes = join_text(site.nodes(), ",", &port::Address::describe);
     const auto login = app::profile_of_login(nodes);
     if (!login) return site.fail(app::kUsage, login.error().context);
@@ -51,7 +51,7 @@ Outcome<void> add_login(const Site& site, job::Spec& spec) {
 }
 
 // Builds the driver's job, with all arguments that precede the name of the script.
-Outcome<job::Spec> driver_of(Site& site, const Options& options, const std::string& name) {
+SparkOutcome<job::Spec> driver_of(Site& site, const Options& options, const std::string& name) {
     Pass pass{.secret = "", .home = "", .masters = options.master};
     if (!options.master.empty()) {
         pass.home = TRY(site.find_home(options.home));
@@ -81,8 +81,8 @@ Outcome<job::Spec> driver_of(Site& site, const Options& options, const std::stri
 enum class Printed { Results, Messages };
 
 // Returns the exit code of the driver.
-Outcome<int> run_driver(Site& site, const std::string& name, job::Spec spec, Printed printed,
-                        bool json) {
+SparkOutcome<int> run_driver(Site& site, const std::string& name, job::Spec spec, Printed printed,
+                             bool json) {
     spec.is_followed = true;
     TRY(site.jobs().start(name, std::move(spec)));
     app::JobClient::Following how{.confirms = true, .passes_signals = true};
@@ -99,7 +99,7 @@ Outcome<int> run_driver(Site& site, const std::string& name, job::Spec spec, Pri
     return code;
 }
 
-Outcome<int> submit(const Options& options) {
+SparkOutcome<int> submit(const Options& options) {
     Site site = TRY(Site::enter(options.access, {"spark submit", "--node", options.json}));
     if (!options.script.ends_with(".py"))
         return site.fail(app::kUsage, "the script must be a Python file whose name ends with .py");
@@ -156,7 +156,7 @@ Result<std::string> description_of(const mapreduce::Job& job) {
         .text();
 }
 
-Outcome<int> map_and_reduce(const mapreduce::Job& job, const Options& options) {
+SparkOutcome<int> map_and_reduce(const mapreduce::Job& job, const Options& options) {
     const app::Caller caller{"mapreduce", "--node", job.json};
     const auto description = description_of(job);
     if (!description) return std::unexpected(caller.fail(app::kUsage, description.error().context));
@@ -171,7 +171,7 @@ Outcome<int> map_and_reduce(const mapreduce::Job& job, const Options& options) {
                       job.json);
 }
 
-int code_of(const Outcome<int>& outcome) { return outcome ? *outcome : outcome.error(); }
+int code_of(const SparkOutcome<int>& outcome) { return outcome ? *outcome : outcome.error(); }
 
 }  // namespace
 

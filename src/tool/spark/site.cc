@@ -48,7 +48,7 @@ Result<Pass> pass_in(const std::string& path) {
 
 }  // namespace
 
-Outcome<Site> Site::enter(const app::AccessOptions& access, const app::Caller& caller) {
+SparkOutcome<Site> Site::enter(const app::AccessOptions& access, const app::Caller& caller) {
     Site site(TRY(app::JobClient::make(access, caller)), caller);
     const admin::NodeStatus status = TRY(site.jobs_.cluster_status());
     for (const auto& member : status.members)
@@ -64,7 +64,7 @@ Outcome<Site> Site::enter(const app::AccessOptions& access, const app::Caller& c
 }
 
 // Only the nodes need Spark, so a folder that is named need not exist on this machine.
-Outcome<std::string> Site::find_home(const std::string& given) const {
+SparkOutcome<std::string> Site::find_home(const std::string& given) const {
     std::string home = given.empty() ? variable("SPARK_HOME") : given;
     if (home.empty()) home = home_by_path();
     if (home.empty())
@@ -77,12 +77,12 @@ Outcome<std::string> Site::find_home(const std::string& given) const {
     return home;
 }
 
-Outcome<bool> Site::is_running(const std::string& name) {
+SparkOutcome<bool> Site::is_running(const std::string& name) {
     const std::string state = TRY(jobs_.show(name)).string("state");
     return !state.empty() && state != "ended";
 }
 
-Outcome<Pass> Site::read_pass() const {
+SparkOutcome<Pass> Site::read_pass() const {
     const auto pass = pass_in(pass_path_);
     if (pass) return *pass;
     return fail(app::kRefused, "the secret of this Spark is missing: " + pass.error().context +
@@ -90,7 +90,7 @@ Outcome<Pass> Site::read_pass() const {
                                    " from where asterias spark up ran, or run down and up");
 }
 
-Outcome<Pass> Site::write_pass(std::string home, std::string masters) const {
+SparkOutcome<Pass> Site::write_pass(std::string home, std::string masters) const {
     const auto earlier = pass_in(pass_path_);
     Pass pass{earlier ? earlier->secret : runtime::random_hex(32), std::move(home),
               std::move(masters)};

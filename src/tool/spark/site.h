@@ -7,7 +7,7 @@
 namespace asterias::spark {
 
 template <typename T>
-using Outcome = std::expected<T, int>;
+using SparkOutcome = std::expected<T, int>;
 
 inline const std::string kPrograms = "spark/", kMaster = "spark/master", kWorker = "spark/worker";
 
@@ -20,7 +20,7 @@ struct Pass {
 
 class Site {
 public:
-    static Outcome<Site> enter(const app::AccessOptions& access, const app::Caller& caller);
+    static SparkOutcome<Site> enter(const app::AccessOptions& access, const app::Caller& caller);
 
     app::JobClient& jobs() { return jobs_; }
     // The Redis ports of all nodes.
@@ -30,11 +30,11 @@ public:
     }
 
     // `given` is the option --home.
-    Outcome<std::string> find_home(const std::string& given) const;
-    Outcome<bool> is_running(const std::string& name);
-    Outcome<Pass> read_pass() const;
+    SparkOutcome<std::string> find_home(const std::string& given) const;
+    SparkOutcome<bool> is_running(const std::string& name);
+    SparkOutcome<Pass> read_pass() const;
     // Keeps the secret of an earlier pass.
-    Outcome<Pass> write_pass(std::string home, std::string masters) const;
+    SparkOutcome<Pass> write_pass(std::string home, std::string masters) const;
 
 private:
     Site(app::JobClient jobs, const app::Caller& caller)

@@ -15,7 +15,7 @@ std::optional<std::string> other_databases(const Server& server, const std::stri
            name + " --no-sql";
 }
 
-Outcome<> drop_unless_shared(Site& site, const Options& options) {
+SqlOutcome<> drop_unless_shared(Site& site, const Options& options) {
     const Servers servers = TRY(site.servers());
     const Server* server = servers.of_database(options.name);
     if (!server) return {};
@@ -26,9 +26,9 @@ Outcome<> drop_unless_shared(Site& site, const Options& options) {
 
 }  // namespace
 
-Outcome<std::string> run_for_application(Operation& operation, const Options& options,
-                                         const app::Caller& caller, const std::string& host,
-                                         std::function<void()> on_created) {
+SqlOutcome<std::string> run_for_application(Operation& operation, const Options& options,
+                                            const app::Caller& caller, const std::string& host,
+                                            std::function<void()> on_created) {
     Site site(TRY(app::JobClient::make(options.access, caller)), caller);
     Site::Application application{host, std::move(on_created)};
     site.application = &application;
@@ -36,8 +36,8 @@ Outcome<std::string> run_for_application(Operation& operation, const Options& op
     return application.printed.substr(0, application.printed.find('\n'));
 }
 
-Outcome<std::vector<std::string>> obstacles_for_application(const Options& options,
-                                                            const app::Caller& caller) {
+SqlOutcome<std::vector<std::string>> obstacles_for_application(const Options& options,
+                                                               const app::Caller& caller) {
     Site site(TRY(app::JobClient::make(options.access, caller)), caller);
     const Servers servers = TRY(site.servers());
     const Server* server = servers.of_database(options.name);
@@ -50,7 +50,7 @@ Outcome<std::vector<std::string>> obstacles_for_application(const Options& optio
     return plan.obstacles;
 }
 
-Outcome<> drop_for_application(const Options& options, const app::Caller& caller) {
+SqlOutcome<> drop_for_application(const Options& options, const app::Caller& caller) {
     TRY(run_for_application(drop_unless_shared, options, caller, ""));
     return {};
 }

@@ -7,7 +7,7 @@
 namespace asterias::sql {
 
 // Returns why drop_for_application() would be refused, each reason with its way out.
-Outcome<std::vector<std::string>> obstacles_for_application(const Options& options,
-                                                            const app::Caller& caller);
+SqlOutcome<std::vector<std::string>> obstacles_for_application(const Options& options,
+                                                               const app::Caller& caller);
 
 }  // namespace asterias::sql

@@ -16,7 +16,7 @@ struct NodeRoom {
 };
 
 // A job on a removed node cannot start again, so the result lacks that node.
-Outcome<std::map<uint64_t, NodeRoom>> rooms_after_stop(Site& site, const std::string& server) {
+SqlOutcome<std::map<uint64_t, NodeRoom>> rooms_after_stop(Site& site, const std::string& server) {
     const json::Value all = TRY(site.jobs.list(prefix_of(server), true));
     std::map<uint64_t, NodeRoom> rooms;
     for (const json::Value& node : all.array("nodes")) {
@@ -39,7 +39,7 @@ Outcome<std::map<uint64_t, NodeRoom>> rooms_after_stop(Site& site, const std::st
 
 }  // namespace
 
-Outcome<bool> may_act(Site& site, const Options& options, const admin::Plan& plan) {
+SqlOutcome<bool> may_act(Site& site, const Options& options, const admin::Plan& plan) {
     if (const auto free = plan.verdict(); !free)
         return site.fail(app::kRefused, printable(free.error().context));
     if (!options.is_dry_run) return true;
@@ -50,7 +50,7 @@ Outcome<bool> may_act(Site& site, const Options& options, const admin::Plan& pla
     return false;
 }
 
-Outcome<> expect_rights(Site& site, const std::string& server) {
+SqlOutcome<> expect_rights(Site& site, const std::string& server) {
     TRY(try_programs(site, server));
     if (!site.jobs.doors().access().password.empty())
         TRY(site.ask({"acl", "getuser", user_of(server)}));
@@ -69,7 +69,8 @@ Result<> check_at_primary(Site& site, const std::string& server, json::Object wo
     return {};
 }
 
-Outcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server, admin::Plan& plan) {
+SqlOutcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server,
+                                                admin::Plan& plan) {
     const auto rooms = TRY(rooms_after_stop(site, server.name));
     std::vector<uint64_t> nodes;
     for (const auto& [node, room] : rooms) {
@@ -88,7 +89,7 @@ Outcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server, a
 }
 
 // The free memory is known only after the present replicas have stopped, so the whole offer counts.
-Outcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan) {
+SqlOutcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan) {
     const json::Value all = TRY(site.jobs.list(prefix_of(server.name), false));
     const uint64_t wanted = server.setting("memory_bytes");
     const std::vector<Node> nodes = TRY(site.nodes());
@@ -107,7 +108,8 @@ Outcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan) {
 }
 
 // A server must remain droppable while its primary does not answer.
-Outcome<> check_drop(Site& site, const Server& server, const Options& options, admin::Plan& plan) {
+SqlOutcome<> check_drop(Site& site, const Server& server, const Options& options,
+                        admin::Plan& plan) {
     const bool is_server = server.name == options.name;
     if (is_server) TRY(expect_rights(site, server.name));
     if (!is_server && !server.find(Role::Primary) && options.is_dry_run)

@@ -10,19 +10,21 @@ namespace asterias::sql {
 inline constexpr Duration kCheckTime = seconds(15);
 
 // Fails with all obstacles. After it has printed the steps of a dry run, it returns false.
-Outcome<bool> may_act(Site& site, const Options& options, const admin::Plan& plan);
+SqlOutcome<bool> may_act(Site& site, const Options& options, const admin::Plan& plan);
 
 // Fails unless the user may manage the jobs of the server, and see its login.
-Outcome<> expect_rights(Site& site, const std::string& server);
+SqlOutcome<> expect_rights(Site& site, const std::string& server);
 // Asks the primary what would keep it from the operation `words["of"]` (orders.py).
 // Errors: as Site::try_order().
 Result<> check_at_primary(Site& site, const std::string& server, json::Object words,
                           Duration patience, admin::Plan& plan);
 // Whether each replica would start again after a stop. Returns the nodes of the replicas.
-Outcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server, admin::Plan& plan);
+SqlOutcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server,
+                                                admin::Plan& plan);
 // Whether any node can run a replica.
-Outcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan);
+SqlOutcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan);
 // Whether `options.name` can be dropped without harm. It archives the server's last commits.
-Outcome<> check_drop(Site& site, const Server& server, const Options& options, admin::Plan& plan);
+SqlOutcome<> check_drop(Site& site, const Server& server, const Options& options,
+                        admin::Plan& plan);
 
 }  // namespace asterias::sql

@@ -14,7 +14,7 @@ namespace {
 constexpr size_t kUsualCopies = 3;
 
 // The free memory of the nodes that are up.
-Outcome<std::map<uint64_t, uint64_t>> room_of_nodes(Site& site, const std::string& server) {
+SqlOutcome<std::map<uint64_t, uint64_t>> room_of_nodes(Site& site, const std::string& server) {
     const std::vector<Node> nodes = TRY(site.nodes());
     if (const std::string lack = lack_of_nodes(nodes); !lack.empty())
         return site.fail(app::kRefused, lack);
@@ -25,7 +25,7 @@ Outcome<std::map<uint64_t, uint64_t>> room_of_nodes(Site& site, const std::strin
     const std::string unused = prefix_of(server) + "0";
     if (TRY(site.jobs.list(unused, false)).array("nodes").empty()) TRY(site.jobs.erase(unused));
     std::map<uint64_t, uint64_t> room;
-    const auto have_all_offered = [&]() -> Outcome<bool> {
+    const auto have_all_offered = [&]() -> SqlOutcome<bool> {
         const json::Value all = TRY(site.jobs.list(prefix_of(server), false));
         std::set<uint64_t> silent = able;
         for (const json::Value& node : all.array("nodes")) {
@@ -41,7 +41,7 @@ Outcome<std::map<uint64_t, uint64_t>> room_of_nodes(Site& site, const std::strin
     return room;
 }
 
-Outcome<std::vector<std::string>> bookmarks_of(Site& site, const std::string& server) {
+SqlOutcome<std::vector<std::string>> bookmarks_of(Site& site, const std::string& server) {
     std::vector<std::string> queues;
     for (;;) {
         app::RespClient::Command command{"queue.list", "PREFIX", prefix_of(server) + "outbox/"};
@@ -84,11 +84,11 @@ std::string lack_of_nodes(const std::vector<Node>& nodes) {
                         : lack + "; start the nodes with --jobs --etcd-port 2379 --sql-port 5432";
 }
 
-Outcome<bool> try_programs(Site& site, const std::string& server) {
+SqlOutcome<bool> try_programs(Site& site, const std::string& server) {
     return site.jobs.kill(prefix_of(server) + "0");
 }
 
-Outcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
+SqlOutcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
     std::map<uint64_t, uint64_t> room = TRY(room_of_nodes(site, server.name));
     if (may_shrink)
         if (const auto earlier = server.settings.extract(kCopiesBefore))
@@ -115,8 +115,8 @@ Outcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
 }
 
 // Stops jobs repeatedly, because the primary may start another replica meanwhile.
-Outcome<> stop_programs(Site& site, const std::string& server) {
-    const auto stop_all = [&]() -> Outcome<bool> {
+SqlOutcome<> stop_programs(Site& site, const std::string& server) {
+    const auto stop_all = [&]() -> SqlOutcome<bool> {
         const json::Value running = TRY(site.jobs.list(prefix_of(server), false));
         for (const json::Value& program : running.array("programs"))
             TRY(site.jobs.kill(program.string("name")));
@@ -132,7 +132,7 @@ void erase_directories(Site& site, const std::vector<std::string>& programs) {
         std::ignore = eraser.erase(program);
 }
 
-Outcome<std::vector<std::string>> forget_ended_programs(Site& site, const std::string& server) {
+SqlOutcome<std::vector<std::string>> forget_ended_programs(Site& site, const std::string& server) {
     const json::Value all = TRY(site.jobs.list(prefix_of(server), true));
     std::vector<std::string> names;
     for (const json::Value& program : all.array("programs"))
@@ -141,7 +141,7 @@ Outcome<std::vector<std::string>> forget_ended_programs(Site& site, const std::s
     return names;
 }
 
-Outcome<> forget_copies(Site& site, const Server& server) {
+SqlOutcome<> forget_copies(Site& site, const Server& server) {
     for (const Copy& copy : server.copies)
         TRY(site.ask({"service.deregister", prefix_of(server.name) + "copies",
                       "sql-copy-" + std::to_string(copy.node) + "-" + server.name}));
@@ -154,7 +154,8 @@ void keep_bookmark(Site& site, const std::string& server, const std::string& que
                          kept.error().context);
 }
 
-Outcome<> start_first_copy(Site& site, const Server& server, uint64_t node, const Origin& origin) {
+SqlOutcome<> start_first_copy(Site& site, const Server& server, uint64_t node,
+                              const Origin& origin) {
     const std::string& name = server.name;
     TRY(site.checked(site.files.create_bucket(kBucket)));
     const Login login = TRY(new_login(site, name));
@@ -172,16 +173,16 @@ Outcome<> start_first_copy(Site& site, const Server& server, uint64_t node, cons
     return site.jobs.start(prefix_of(name) + std::to_string(node), std::move(spec));
 }
 
-Outcome<> await_primary(Site& site, const std::string& server, Duration patience) {
-    return site.await("the primary", patience, [&]() -> Outcome<bool> {
+SqlOutcome<> await_primary(Site& site, const std::string& server, Duration patience) {
+    return site.await("the primary", patience, [&]() -> SqlOutcome<bool> {
         TRY(expect_running(site, server));
         return TRY(site.server(server)).find(Role::Primary) != nullptr;
     });
 }
 
-Outcome<Server> await_whole(Site& site, const std::string& server, Duration patience) {
+SqlOutcome<Server> await_whole(Site& site, const std::string& server, Duration patience) {
     Server now;
-    TRY(site.await("the standbys and the first backup", patience, [&]() -> Outcome<bool> {
+    TRY(site.await("the standbys and the first backup", patience, [&]() -> SqlOutcome<bool> {
         TRY(expect_running(site, server));
         now = TRY(site.server(server));
         if (is_whole(now) && now.backup_ms != 0) return true;
@@ -194,7 +195,7 @@ Outcome<Server> await_whole(Site& site, const std::string& server, Duration pati
     return now;
 }
 
-Outcome<> begin_generation(Site& site, Server& server, uint64_t former) {
+SqlOutcome<> begin_generation(Site& site, Server& server, uint64_t former) {
     TRY(stop_programs(site, server.name));
     const Server stopped = TRY(site.server(server.name));
     TRY(forget_copies(site, stopped));
@@ -209,8 +210,8 @@ Outcome<> begin_generation(Site& site, Server& server, uint64_t former) {
     return site.checked(site.try_store(server.name, server.settings));
 }
 
-Outcome<> finish_generation(Site& site, const std::string& server,
-                            std::vector<std::string> former) {
+SqlOutcome<> finish_generation(Site& site, const std::string& server,
+                               std::vector<std::string> former) {
     // The backup may have lacked the user of the server.
     const json::Value outboxes = TRY(
         site.checked(site.try_order(server, json::Object().add("verb", "outboxes"), kStartTime)));

@@ -26,31 +26,33 @@ bool is_whole(const Server& server);
 // What keeps these nodes from running PostgreSQL, as a sentence, or an empty text.
 std::string lack_of_nodes(const std::vector<Node>& nodes);
 // Tests the permission to manage jobs by killing the job of node 0, which never exists.
-Outcome<bool> try_programs(Site& site, const std::string& server);
+SqlOutcome<bool> try_programs(Site& site, const std::string& server);
 // Sets the number of replicas if it was not given, and returns the node for the first replica.
 // With `may_shrink`, it lowers that number to what the nodes have room for, or raises it again.
-Outcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink = false);
+SqlOutcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink = false);
 
-Outcome<> stop_programs(Site& site, const std::string& server);
+SqlOutcome<> stop_programs(Site& site, const std::string& server);
 // A node that is down keeps its directory. This is reported, but is no error.
 void erase_directories(Site& site, const std::vector<std::string>& programs);
 // Returns their names. A primary leaves the name of an ended program unused for half a minute.
-Outcome<std::vector<std::string>> forget_ended_programs(Site& site, const std::string& server);
-Outcome<> forget_copies(Site& site, const Server& server);
+SqlOutcome<std::vector<std::string>> forget_ended_programs(Site& site, const std::string& server);
+SqlOutcome<> forget_copies(Site& site, const Server& server);
 // Saves an outbox's bookmark as a file, which tells a later generation which rows were delivered.
 void keep_bookmark(Site& site, const std::string& server, const std::string& queue);
 
 // Requires: no program of the server runs.
-Outcome<> start_first_copy(Site& site, const Server& server, uint64_t node, const Origin& origin);
-Outcome<> await_primary(Site& site, const std::string& server, Duration patience);
+SqlOutcome<> start_first_copy(Site& site, const Server& server, uint64_t node,
+                              const Origin& origin);
+SqlOutcome<> await_primary(Site& site, const std::string& server, Duration patience);
 // Waits for the standbys and the first base backup.
-Outcome<Server> await_whole(Site& site, const std::string& server, Duration patience);
+SqlOutcome<Server> await_whole(Site& site, const std::string& server, Duration patience);
 
 // Stops the replicas, and registers a generation that has none yet and succeeds `former`. The
 // server keeps its names, so its clients wait at the SQL ports.
-Outcome<> begin_generation(Site& site, Server& server, uint64_t former);
+SqlOutcome<> begin_generation(Site& site, Server& server, uint64_t former);
 // Requires: that generation has a primary. Waits until the server is whole, and removes what is
 // left of earlier generations, apart from their backups. `former` names their programs.
-Outcome<> finish_generation(Site& site, const std::string& server, std::vector<std::string> former);
+SqlOutcome<> finish_generation(Site& site, const std::string& server,
+                               std::vector<std::string> former);
 
 }  // namespace asterias::sql

@@ -44,7 +44,7 @@ job::Spec importer_of(const Options& options, const std::string& server, const C
 }
 
 // The job prints its progress on standard error, and one JSON document on standard output.
-Outcome<json::Value> run_importer(Site& site, const std::string& program, job::Spec spec) {
+SqlOutcome<json::Value> run_importer(Site& site, const std::string& program, job::Spec spec) {
     // The job of an interrupted command may still run. The next one continues its work.
     if (TRY(site.jobs.kill(program, true)))
         TRY(site.jobs.wait_until(program, kStartTime, [](auto&) { return false; }));
@@ -74,7 +74,7 @@ Outcome<json::Value> run_importer(Site& site, const std::string& program, job::S
 
 }  // namespace
 
-Outcome<> import_database(Site& site, const Options& options) {
+SqlOutcome<> import_database(Site& site, const Options& options) {
     const std::string& name = options.name;
     if (!TRY(site.servers()).of_database(name))
         return site.fail(app::kCheckFailed, "there is no database " + app::shown(name) +

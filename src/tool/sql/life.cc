@@ -19,14 +19,14 @@ const Settings kUsualSettings = {{"memory_bytes", std::to_string(1024 * job::kMe
                                  {"backup_seconds", "86400"},
                                  {"keep_seconds", "604800"}};
 
-Outcome<> expect_unused(Site& site, const std::string& name) {
+SqlOutcome<> expect_unused(Site& site, const std::string& name) {
     TRY(site.checked(check_name(name)));
     if (!TRY(site.servers()).of_database(name)) return {};
     return site.fail(app::kCheckFailed, "the database " + name + " exists; choose another name");
 }
 
 // Deletes the server's entry last, so that the same command can finish an interrupted drop.
-Outcome<> remove_server(Site& site, Server server) {
+SqlOutcome<> remove_server(Site& site, Server server) {
     const std::string& name = server.name;
     TRY(try_programs(site, name));
     server.settings["dropped"] = "1";
@@ -38,7 +38,7 @@ Outcome<> remove_server(Site& site, Server server) {
     for (const json::Value& program : ended.array("programs"))
         programs.push_back(program.string("name"));
     erase_directories(site, programs);
-    const auto delete_some = [&]() -> Outcome<bool> {
+    const auto delete_some = [&]() -> SqlOutcome<bool> {
         const resp::Value page =
             TRY(site.ask({"queue.list", "PREFIX", prefix_of(name) + "outbox/"}));
         for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(page)) {
@@ -60,7 +60,7 @@ Outcome<> remove_server(Site& site, Server server) {
 }
 
 // Uses a service ID as a lock, so that only one of two concurrent commands gets the name.
-Outcome<> take_name(Site& site, const Server& server) {
+SqlOutcome<> take_name(Site& site, const Server& server) {
     const std::string service = prefix_of(server.name) + runtime::random_hex(8),
                       id = "sql-new-" + server.name;
     const auto claim =
@@ -74,7 +74,7 @@ Outcome<> take_name(Site& site, const Server& server) {
     return taken;
 }
 
-Outcome<Server> found_server(Site& site, Server server, const Origin& origin) {
+SqlOutcome<Server> found_server(Site& site, Server server, const Origin& origin) {
     const std::string name = server.name;
     server.settings.insert(kUsualSettings.begin(), kUsualSettings.end());
     server.settings["generation"] = std::to_string(now_ms());
@@ -96,7 +96,7 @@ Outcome<Server> found_server(Site& site, Server server, const Origin& origin) {
     return std::unexpected(whole.error());
 }
 
-Outcome<Origin> find_origin(Site& site, const Options& options) {
+SqlOutcome<Origin> find_origin(Site& site, const Options& options) {
     const WallTime at =
         options.at ? TRY(site.checked(read_time(*options.at))) : WallTime{INT64_MAX};
     if (const auto warning = zone_warning(options.at.value_or(""))) site.caller.tell(*warning);
@@ -138,7 +138,7 @@ bool has_restore_point(Site& site, const Origin& origin) {
     return !point.empty() && point == last;
 }
 
-Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uint64_t node) {
+SqlOutcome<> restart_copy(Site& site, const Server& server, const Login& login, uint64_t node) {
     const std::string program = prefix_of(server.name) + std::to_string(node);
     TRY(site.jobs.kill(program));
     TRY(site.jobs.wait_until(program, kStartTime, [](auto&) { return false; }));
@@ -147,7 +147,7 @@ Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uin
 
 }  // namespace
 
-Outcome<> check_creation(Site& site, const Options& options) {
+SqlOutcome<> check_creation(Site& site, const Options& options) {
     TRY(expect_unused(site, options.name));
     if (!options.server.empty()) {
         TRY(site.server(options.server));
@@ -160,7 +160,7 @@ Outcome<> check_creation(Site& site, const Options& options) {
     return {};
 }
 
-Outcome<> create(Site& site, const Options& options) {
+SqlOutcome<> create(Site& site, const Options& options) {
     if (options.is_dry_run) TRY(check_creation(site, options));
     if (!TRY(may_act(site, options, {{"create the database " + options.name}}))) return {};
     TRY(expect_unused(site, options.name));
@@ -171,7 +171,7 @@ Outcome<> create(Site& site, const Options& options) {
     return issue_password(site, server, options.name, options.driver);
 }
 
-Outcome<> restore(Site& site, const Options& options) {
+SqlOutcome<> restore(Site& site, const Options& options) {
     if (options.is_in_place) return restore_in_place(site, options);
     TRY(site.checked(check_name(options.name)));
     if (TRY(site.servers()).of_database(options.name)) TRY(site.server(options.name));
@@ -215,7 +215,7 @@ Outcome<> restore(Site& site, const Options& options) {
     return {};
 }
 
-Outcome<> change(Site& site, const Options& options) {
+SqlOutcome<> change(Site& site, const Options& options) {
     Server server = TRY(site.server(options.name));
     if (options.settings.empty() && options.arguments.empty())
         return site.fail(app::kUsage, "name what to change; see asterias sql set --help");
@@ -238,7 +238,7 @@ Outcome<> change(Site& site, const Options& options) {
 }
 
 // A healthy server restarts one replica at a time. A degraded one may need all replicas to recover.
-Outcome<> restart(Site& site, const Options& options) {
+SqlOutcome<> restart(Site& site, const Options& options) {
     const Server before = TRY(site.server(options.name));
     admin::Plan plan;
     if (before.is_upgrading() && !before.find(Role::Primary))
@@ -256,7 +256,7 @@ Outcome<> restart(Site& site, const Options& options) {
     for (const uint64_t node : nodes) {
         TRY(restart_copy(site, before, login, node));
         if (!is_whole(before) && node != nodes.back()) continue;
-        const auto is_back = [&]() -> Outcome<bool> {
+        const auto is_back = [&]() -> SqlOutcome<bool> {
             const Server now = TRY(site.server(before.name));
             for (const Copy& old : before.copies)
                 if (old.node == node &&
@@ -276,7 +276,7 @@ Outcome<> restart(Site& site, const Options& options) {
 }
 
 // Allows erasing a replica only if another one runs as the primary, and so has every commit.
-Outcome<> check_erasure(Site& site, const Options& options) {
+SqlOutcome<> check_erasure(Site& site, const Options& options) {
     const Servers servers = TRY(site.servers());
     for (const Server& server : servers.all()) {
         const std::string prefix = prefix_of(server.name);
@@ -292,7 +292,7 @@ Outcome<> check_erasure(Site& site, const Options& options) {
     return {};
 }
 
-Outcome<> drop(Site& site, const Options& options) {
+SqlOutcome<> drop(Site& site, const Options& options) {
     const std::string& name = options.name;
     const bool only_backups = options.with_backups && check_name(name) &&
                               !TRY(site.servers()).of_database(name) &&

@@ -57,7 +57,7 @@ std::string servers_text(const std::vector<Server>& servers) {
 }  // namespace
 
 // Given a name, also prints the server's settings and its backups, which remain after a drop.
-Outcome<> list(Site& site, const Options& options) {
+SqlOutcome<> list(Site& site, const Options& options) {
     std::vector<Server> servers = TRY(site.servers()).all();
     std::vector<BaseBackup> backups;
     if (!options.name.empty()) {

@@ -19,7 +19,7 @@ std::vector<std::string> rules_in(const resp::Value& user, std::string_view memb
 }
 
 // Returns the reply of ACL GETUSER, or one without members if the user is not the server's.
-Outcome<resp::Value> find_user(Site& site, const std::string& server, const std::string& name) {
+SqlOutcome<resp::Value> find_user(Site& site, const std::string& server, const std::string& name) {
     if (site.jobs.doors().access().password.empty()) return resp::Value();
     resp::Value user = TRY(site.ask({"acl", "getuser", name}));
     if (std::ranges::count(rules_in(user, "channels"), users::sql_mark_of(server)) == 0)
@@ -37,7 +37,7 @@ bool is_numbered(std::string_view name, std::string_view prefix) {
 
 std::string user_of(const std::string& server) { return users::sql_user_of(server); }
 
-Outcome<> expect_free_names(Site& site, const std::string& server) {
+SqlOutcome<> expect_free_names(Site& site, const std::string& server) {
     constexpr size_t kShownNames = 10;
     const std::string prefix = prefix_of(server);
     std::vector<std::string> taken;
@@ -66,7 +66,7 @@ Outcome<> expect_free_names(Site& site, const std::string& server) {
 }
 
 // A user who may run jobs need not have the right to list the servers.
-Outcome<> check_job_name(Site& site, const Options& options) {
+SqlOutcome<> check_job_name(Site& site, const Options& options) {
     const Servers servers = site.try_servers().value_or(Servers());
     for (const Server& server : servers.all())
         if (const std::string prefix = prefix_of(server.name); options.name.starts_with(prefix))
@@ -76,7 +76,7 @@ Outcome<> check_job_name(Site& site, const Options& options) {
     return {};
 }
 
-Outcome<> extend_users(Site& site, const std::string& server, const std::string& rule) {
+SqlOutcome<> extend_users(Site& site, const std::string& server, const std::string& rule) {
     for (const std::string& name : {user_of(server), users::former_sql_user_of(server)}) {
         const resp::Value user = TRY(find_user(site, server, name));
         if (!user.items.empty()) TRY(site.ask({"acl", "setuser", name, rule}));
@@ -84,14 +84,14 @@ Outcome<> extend_users(Site& site, const std::string& server, const std::string&
     return {};
 }
 
-Outcome<> inherit_outboxes(Site& site, const std::string& server) {
+SqlOutcome<> inherit_outboxes(Site& site, const std::string& server) {
     const resp::Value former = TRY(find_user(site, server, users::former_sql_user_of(server)));
     std::vector<std::string> rules = rules_in(former, "keys");
     std::erase_if(rules, [](const std::string& rule) { return !rule.starts_with("%W~"); });
-    return rules.empty() ? Outcome<>() : set_rules(site, server, rules);
+    return rules.empty() ? SqlOutcome<>() : set_rules(site, server, rules);
 }
 
-Outcome<> retire_former_user(Site& site, const std::string& server) {
+SqlOutcome<> retire_former_user(Site& site, const std::string& server) {
     const std::string name = users::former_sql_user_of(server);
     const resp::Value user = TRY(find_user(site, server, name));
     if (user.items.empty()) return {};

@@ -18,7 +18,8 @@ std::vector<std::string> own_keys_of(const std::string& server) {
             "~/" + files_of(server) + "*"};
 }
 
-Outcome<> set_rules(Site& site, const std::string& server, const std::vector<std::string>& rules) {
+SqlOutcome<> set_rules(Site& site, const std::string& server,
+                       const std::vector<std::string>& rules) {
     if (site.jobs.doors().access().password.empty()) return {};
     app::RespClient::Command command{"acl", "setuser", user_of(server)};
     command.insert(command.end(), rules.begin(), rules.end());
@@ -26,7 +27,7 @@ Outcome<> set_rules(Site& site, const std::string& server, const std::vector<std
     return {};
 }
 
-Outcome<Login> new_login(Site& site, const std::string& server) {
+SqlOutcome<Login> new_login(Site& site, const std::string& server) {
     const app::Profile own = TRY(site.checked(app::profile_of_login("")));
     if (!own.tls_cert.empty())
         return site.fail(app::kRefused,
@@ -89,7 +90,7 @@ job::Spec program_of(const Server& server, const Login& login, uint64_t node) {
     return spec;
 }
 
-Outcome<std::string> output_of(Site& site, const std::string& program) {
+SqlOutcome<std::string> output_of(Site& site, const std::string& program) {
     std::string output;
     const auto keep = [&output](uint64_t, bool, std::string_view bytes) { output += bytes; };
     TRY(site.jobs.follow(program, {.waits = false, .take = keep}));
@@ -98,7 +99,7 @@ Outcome<std::string> output_of(Site& site, const std::string& program) {
     return output;
 }
 
-Outcome<> expect_running(Site& site, const std::string& server) {
+SqlOutcome<> expect_running(Site& site, const std::string& server) {
     const json::Value all = TRY(site.jobs.list(prefix_of(server), false));
     if (all.array("programs").empty())
         return site.fail(app::kFailed, "no replica of " + server + " runs");

@@ -15,14 +15,15 @@ struct Login {
 // The rules that take all other keys away from that user.
 std::vector<std::string> own_keys_of(const std::string& server);
 // Applies rules of ACL SETUSER, if this command has logged in with a password.
-Outcome<> set_rules(Site& site, const std::string& server, const std::vector<std::string>& rules);
+SqlOutcome<> set_rules(Site& site, const std::string& server,
+                       const std::vector<std::string>& rules);
 // Makes the user, or gives it one more password.
-Outcome<Login> new_login(Site& site, const std::string& server);
+SqlOutcome<Login> new_login(Site& site, const std::string& server);
 
 job::Spec program_of(const Server& server, const Login& login, uint64_t node);
 // The last lines that a program has printed.
-Outcome<std::string> output_of(Site& site, const std::string& program);
+SqlOutcome<std::string> output_of(Site& site, const std::string& program);
 // Fails with the output of a program that will not start.
-Outcome<> expect_running(Site& site, const std::string& server);
+SqlOutcome<> expect_running(Site& site, const std::string& server);
 
 }  // namespace asterias::sql

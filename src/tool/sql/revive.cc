@@ -19,7 +19,7 @@ std::string in_place_command(const std::string& server) {
 }
 
 // The newest base backup of a generation, or an empty text.
-Outcome<std::string> newest_base(Site& site, const std::string& server, uint64_t generation) {
+SqlOutcome<std::string> newest_base(Site& site, const std::string& server, uint64_t generation) {
     const std::string folder = files_of(server) + std::to_string(generation) + "/";
     std::string newest;
     const std::vector<BaseBackup> all = TRY(site.backups(server));
@@ -29,14 +29,14 @@ Outcome<std::string> newest_base(Site& site, const std::string& server, uint64_t
 }
 
 // The generation to restore, or 0. One that lacks its first base backup falls back to its origin.
-Outcome<uint64_t> restorable_generation(Site& site, const Server& server) {
+SqlOutcome<uint64_t> restorable_generation(Site& site, const Server& server) {
     for (const char* setting : {"generation", "origin"})
         if (!TRY(newest_base(site, server.name, server.setting(setting))).empty())
             return server.setting(setting);
     return 0;
 }
 
-Outcome<> start_revival(Site& site, Candidate candidate) {
+SqlOutcome<> start_revival(Site& site, Candidate candidate) {
     Server& server = candidate.server;
     if (!candidate.is_begun) {
         const uint64_t former = TRY(restorable_generation(site, server));
@@ -60,10 +60,11 @@ Outcome<> start_revival(Site& site, Candidate candidate) {
 }
 
 // The servers recover at the same time, and one that fails does not hold up the others.
-Outcome<std::vector<std::string>> revive_all(Site& site, const std::vector<Candidate>& candidates) {
+SqlOutcome<std::vector<std::string>> revive_all(Site& site,
+                                                const std::vector<Candidate>& candidates) {
     std::vector<std::string> names;
     int code = app::kDone;
-    const auto passes = [&](const std::string& name, const Outcome<>& step) {
+    const auto passes = [&](const std::string& name, const SqlOutcome<>& step) {
         if (step) return true;
         code = step.error();
         site.caller.tell("the restore of the PostgreSQL server " + name +
@@ -92,8 +93,8 @@ Outcome<std::vector<std::string>> revive_all(Site& site, const std::vector<Candi
 }
 
 // Leaves out the servers that were saved before their first base backup.
-Outcome<std::vector<Candidate>> restorable(Site& site, std::vector<Candidate> candidates,
-                                           std::vector<std::string>& notes) {
+SqlOutcome<std::vector<Candidate>> restorable(Site& site, std::vector<Candidate> candidates,
+                                              std::vector<std::string>& notes) {
     std::vector<Candidate> kept;
     for (Candidate& candidate : candidates) {
         const std::string& name = candidate.server.name;
@@ -118,8 +119,8 @@ Result<> store_rests(app::FileClient& files, std::span<const stream::WalPosition
     return {};
 }
 
-Outcome<Revival> revive_restored(const app::RedisDoors& doors, const app::Caller& caller,
-                                 bool may_have_replicas) {
+SqlOutcome<Revival> revive_restored(const app::RedisDoors& doors, const app::Caller& caller,
+                                    bool may_have_replicas) {
     Site site({app::RetryingLink(doors), caller}, caller);
     const Servers all = TRY(site.servers());
     std::vector<Candidate> candidates;
@@ -143,7 +144,7 @@ Outcome<Revival> revive_restored(const app::RedisDoors& doors, const app::Caller
     return done;
 }
 
-Outcome<> expect_revived(const app::RedisDoors& doors, const app::Caller& caller) {
+SqlOutcome<> expect_revived(const app::RedisDoors& doors, const app::Caller& caller) {
     Site site({app::RetryingLink(doors), caller}, caller);
     const Servers all = TRY(site.servers());
     std::string commands;
@@ -158,9 +159,9 @@ Outcome<> expect_revived(const app::RedisDoors& doors, const app::Caller& caller
             commands);
 }
 
-Outcome<std::vector<std::string>> revive(const app::AccessOptions& access,
-                                         const app::Caller& caller,
-                                         std::span<const stream::WalPosition> wal) {
+SqlOutcome<std::vector<std::string>> revive(const app::AccessOptions& access,
+                                            const app::Caller& caller,
+                                            std::span<const stream::WalPosition> wal) {
     if (wal.empty()) return {};
     Site site(TRY(app::JobClient::make(access, caller)), caller);
     const Servers all = TRY(site.servers());
@@ -190,7 +191,7 @@ Outcome<std::vector<std::string>> revive(const app::AccessOptions& access,
     return revive_all(site, candidates);
 }
 
-Outcome<> restore_in_place(Site& site, const Options& options) {
+SqlOutcome<> restore_in_place(Site& site, const Options& options) {
     Candidate candidate{TRY(site.server(options.name))};
     Server& server = candidate.server;
     const std::string& name = options.name;

@@ -20,14 +20,14 @@ struct Revival {
 };
 // For the end of a restore. Requires: store_rests() is done. If `may_have_replicas`, because the
 // backup is of this same cluster, the servers are only named in notes.
-Outcome<Revival> revive_restored(const app::RedisDoors& doors, const app::Caller& caller,
-                                 bool may_have_replicas);
+SqlOutcome<Revival> revive_restored(const app::RedisDoors& doors, const app::Caller& caller,
+                                    bool may_have_replicas);
 // Fails if a server has no primary, as after an interruption of revive_restored().
-Outcome<> expect_revived(const app::RedisDoors& doors, const app::Caller& caller);
+SqlOutcome<> expect_revived(const app::RedisDoors& doors, const app::Caller& caller);
 // For a promotion at the moment that has `wal`. A repeated call finishes an interrupted one, and
 // leaves the servers that run again alone. Returns the names of the servers that it has started.
-Outcome<std::vector<std::string>> revive(const app::AccessOptions& access,
-                                         const app::Caller& caller,
-                                         std::span<const stream::WalPosition> wal);
+SqlOutcome<std::vector<std::string>> revive(const app::AccessOptions& access,
+                                            const app::Caller& caller,
+                                            std::span<const stream::WalPosition> wal);
 
 }  // namespace asterias::sql

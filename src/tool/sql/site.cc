@@ -65,7 +65,7 @@ void Site::print(const json::Object& document, const std::string& text) const {
         caller.json ? app::print_json(document) : void(std::fputs(text.c_str(), stdout));
 }
 
-Outcome<std::vector<Node>> Site::nodes() {
+SqlOutcome<std::vector<Node>> Site::nodes() {
     const admin::NodeStatus status = TRY(jobs.cluster_status());
     const port::Address own = jobs.doors().present();
     std::vector<Node> all{TRY(checked(read_node(status.node, own, jobs.doors().access())))};
@@ -77,18 +77,18 @@ Outcome<std::vector<Node>> Site::nodes() {
     return all;
 }
 
-Outcome<Servers> Site::servers() { return checked(try_servers()); }
+SqlOutcome<Servers> Site::servers() { return checked(try_servers()); }
 
 Result<Servers> Site::try_servers() { return read_servers(files.link()); }
 
-Outcome<Server> Site::server_of(const std::string& database) {
+SqlOutcome<Server> Site::server_of(const std::string& database) {
     const Servers all = TRY(servers());
     if (const Server* found = all.of_database(database)) return *found;
     return fail(app::kCheckFailed,
                 "there is no database " + app::shown(database) + "; see asterias sql list");
 }
 
-Outcome<Server> Site::server(const std::string& name) {
+SqlOutcome<Server> Site::server(const std::string& name) {
     Server found = TRY(server_of(name));
     if (found.name == name) return found;
     return fail(app::kCheckFailed,
@@ -104,7 +104,7 @@ Result<> Site::try_store(const std::string& server, const Settings& settings) {
     return {};
 }
 
-Outcome<std::vector<BaseBackup>> Site::backups(const std::string& server) {
+SqlOutcome<std::vector<BaseBackup>> Site::backups(const std::string& server) {
     std::vector<BaseBackup> all;
     const auto take = [&all](const app::FileInfo& file) {
         const int64_t end_ms = std::atoll(file.path.substr(file.path.rfind('/') + 1, 14).c_str());
@@ -132,7 +132,7 @@ Result<json::Value> Site::try_order(const std::string& server, const json::Objec
         "the primary of " + server + " has not answered, and may still do it; run asterias why");
 }
 
-Outcome<> Site::order(const std::string& server, const json::Object& words, Duration patience) {
+SqlOutcome<> Site::order(const std::string& server, const json::Object& words, Duration patience) {
     TRY(checked(try_order(server, words, patience)));
     return {};
 }
@@ -144,8 +144,8 @@ Result<std::string> Site::try_archive(const Server& server) {
         .string("segment");
 }
 
-Outcome<> Site::await(const std::string& what, Duration patience,
-                      const std::function<Outcome<bool>()>& is_done) const {
+SqlOutcome<> Site::await(const std::string& what, Duration patience,
+                         const std::function<SqlOutcome<bool>()>& is_done) const {
     const auto began = Clock::now();
     for (auto tell_at = began + seconds(2); !TRY(is_done());
          std::this_thread::sleep_for(milliseconds(200))) {

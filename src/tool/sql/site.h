@@ -34,11 +34,11 @@ public:
         return std::unexpected(caller.fail(code, text));
     }
     template <typename T>
-    Outcome<T> checked(Result<T> result) const {
+    SqlOutcome<T> checked(Result<T> result) const {
         return app::reported(std::move(result), caller);
     }
     // Requires: the command does no harm if it runs twice.
-    Outcome<resp::Value> ask(app::RespClient::Command command) {
+    SqlOutcome<resp::Value> ask(app::RespClient::Command command) {
         return checked(files.link().ask(std::move(command)));
     }
     void print(const json::Object& document, const std::string& text) const;
@@ -52,25 +52,25 @@ public:
     Application* application = nullptr;
 
     // The node that the command has reached comes first.
-    Outcome<std::vector<Node>> nodes();
-    Outcome<Servers> servers();
+    SqlOutcome<std::vector<Node>> nodes();
+    SqlOutcome<Servers> servers();
     Result<Servers> try_servers();
     // kCheckFailed: there is no such database, or it is not the one that its server is named after.
-    Outcome<Server> server_of(const std::string& database);
-    Outcome<Server> server(const std::string& name);
+    SqlOutcome<Server> server_of(const std::string& database);
+    SqlOutcome<Server> server(const std::string& name);
     Result<> try_store(const std::string& server, const Settings& settings);
     // Of all servers that have had this name, the oldest first.
-    Outcome<std::vector<BaseBackup>> backups(const std::string& server);
+    SqlOutcome<std::vector<BaseBackup>> backups(const std::string& server);
     // Waits for the answer of the primary. Errors: Conflict (it has refused), Timeout.
     Result<json::Value> try_order(const std::string& server, const json::Object& words,
                                   Duration patience);
-    Outcome<> order(const std::string& server, const json::Object& words,
-                    Duration patience = seconds(90));
+    SqlOutcome<> order(const std::string& server, const json::Object& words,
+                       Duration patience = seconds(90));
     // Returns the name of the last segment, when the archive has every commit.
     Result<std::string> try_archive(const Server& server);
     // Asks `is_done` until it returns true. After some seconds it tells what it waits for.
-    Outcome<> await(const std::string& what, Duration patience,
-                    const std::function<Outcome<bool>()>& is_done) const;
+    SqlOutcome<> await(const std::string& what, Duration patience,
+                       const std::function<SqlOutcome<bool>()>& is_done) const;
 
     const app::Caller caller;
     app::JobClient jobs;
@@ -81,13 +81,13 @@ struct Visitor {
     std::string role, password;
 };
 // No password is stored, so the primary makes a role that acts as the owner for some hours.
-Outcome<Visitor> admit_visitor(Site& site, const Server& server, const std::string& database,
-                               bool as_superuser);
+SqlOutcome<Visitor> admit_visitor(Site& site, const Server& server, const std::string& database,
+                                  bool as_superuser);
 // Lets the user of the server write to the queue or topic of an outbox.
-Outcome<> allow_outbox(Site& site, const std::string& server, const std::string& target);
+SqlOutcome<> allow_outbox(Site& site, const std::string& server, const std::string& target);
 // Gives the role of the database a new password, and prints the connection strings. It makes both
 // if they are missing. `role` names an imported role that gets the password instead.
-Outcome<> issue_password(Site& site, const Server& server, const std::string& database,
-                         const std::string& driver, const std::string& role = "");
+SqlOutcome<> issue_password(Site& site, const Server& server, const std::string& database,
+                            const std::string& driver, const std::string& role = "");
 
 }  // namespace asterias::sql

@@ -11,7 +11,7 @@
 namespace asterias::sql {
 
 template <typename T = void>
-using Outcome = std::expected<T, int>;
+using SqlOutcome = std::expected<T, int>;
 using Settings = std::map<std::string, std::string>;
 
 struct Options {
@@ -37,7 +37,7 @@ struct Options {
 };
 
 class Site;
-using Operation = Outcome<>(Site& site, const Options& options);
+using Operation = SqlOutcome<>(Site& site, const Options& options);
 Operation create, restore, change, restart, drop, restore_in_place, upgrade, import_database;
 // Refuses to erase the job `name` if it may have commits that no other replica has.
 Operation check_erasure;
@@ -51,10 +51,10 @@ int run(Operation& operation, const Options& options);
 // These two print no result. The first returns the connection string of `create` or
 // `reset_password`. That string has one host, which is `host` unless that is empty.
 // `on_created` runs when a new server stays even if the operation is interrupted.
-Outcome<std::string> run_for_application(Operation& operation, const Options& options,
-                                         const app::Caller& caller, const std::string& host,
-                                         std::function<void()> on_created = nullptr);
+SqlOutcome<std::string> run_for_application(Operation& operation, const Options& options,
+                                            const app::Caller& caller, const std::string& host,
+                                            std::function<void()> on_created = nullptr);
 // Does nothing if there is no such database, and refuses a server that has other databases.
-Outcome<> drop_for_application(const Options& options, const app::Caller& caller);
+SqlOutcome<> drop_for_application(const Options& options, const app::Caller& caller);
 
 }  // namespace asterias::sql

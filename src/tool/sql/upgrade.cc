@@ -22,8 +22,8 @@ void check_health(const Server& server, admin::Plan& plan) {
 }
 
 // Returns the wanted version, or else the newest one on the primary's node.
-Outcome<uint64_t> check_upgrade(Site& site, const Server& server, const Options& options,
-                                admin::Plan& plan) {
+SqlOutcome<uint64_t> check_upgrade(Site& site, const Server& server, const Options& options,
+                                   admin::Plan& plan) {
     TRY(expect_rights(site, server.name));
     check_health(server, plan);
     const Copy* primary = server.find(Role::Primary);
@@ -49,7 +49,7 @@ Outcome<uint64_t> check_upgrade(Site& site, const Server& server, const Options&
     return version;
 }
 
-Outcome<> give_up_upgrade(Site& site, Server server) {
+SqlOutcome<> give_up_upgrade(Site& site, Server server) {
     if (server.has_origin()) server.settings["generation"] = server.settings["origin"];
     for (const char* name : {"closed", "origin", "upgrade_to", "upgrade_node"})
         server.settings.erase(name);
@@ -57,7 +57,7 @@ Outcome<> give_up_upgrade(Site& site, Server server) {
 }
 
 // Afterwards, the archive and each synchronous standby have all commits.
-Outcome<> close_for_upgrade(Site& site, Server& server) {
+SqlOutcome<> close_for_upgrade(Site& site, Server& server) {
     const auto closed =
         site.try_order(server.name, json::Object().add("verb", "close"), kStartTime);
     if (!closed) {
@@ -69,10 +69,10 @@ Outcome<> close_for_upgrade(Site& site, Server& server) {
 }
 
 // The standbys stop first, so that none of them is promoted.
-Outcome<> stop_standbys(Site& site, const Server& server) {
+SqlOutcome<> stop_standbys(Site& site, const Server& server) {
     const std::string primary =
         prefix_of(server.name) + std::to_string(server.setting("upgrade_node"));
-    return site.await("the standbys to stop", kStartTime, [&]() -> Outcome<bool> {
+    return site.await("the standbys to stop", kStartTime, [&]() -> SqlOutcome<bool> {
         const json::Value running = TRY(site.jobs.list(prefix_of(server.name), false));
         bool are_stopped = true;
         for (const json::Value& program : running.array("programs")) {
@@ -85,7 +85,7 @@ Outcome<> stop_standbys(Site& site, const Server& server) {
 }
 
 // Starts the replicas of the old version again. The error is that of the upgrade.
-Outcome<> roll_back(Site& site, const Server& failed, const std::string& program) {
+SqlOutcome<> roll_back(Site& site, const Server& failed, const std::string& program) {
     const std::string& name = failed.name;
     const std::string output = TRY(output_of(site, program));
     TRY(stop_programs(site, name));
@@ -104,7 +104,7 @@ Outcome<> roll_back(Site& site, const Server& failed, const std::string& program
                                        " runs again with its old version:\n" + output);
 }
 
-Outcome<> convert(Site& site, const Server& server) {
+SqlOutcome<> convert(Site& site, const Server& server) {
     const std::string& name = server.name;
     const uint64_t node = server.setting("upgrade_node");
     const std::string program = prefix_of(name) + std::to_string(node);
@@ -114,7 +114,7 @@ Outcome<> convert(Site& site, const Server& server) {
             {.former = server.setting("origin"), .version = server.setting("upgrade_to")}));
     bool has_failed = false;
     const auto waited =
-        site.await("pg_upgrade and the new primary", kRestoreTime, [&]() -> Outcome<bool> {
+        site.await("pg_upgrade and the new primary", kRestoreTime, [&]() -> SqlOutcome<bool> {
             const json::Value shown = TRY(site.jobs.show(program));
             for (const json::Value& copy : shown.array("copies"))
                 has_failed = copy.number("exit_code") == kNotUpgraded;
@@ -129,12 +129,12 @@ Outcome<> convert(Site& site, const Server& server) {
             name + " --in-place --yes returns");
         return waited;
     }
-    return has_failed ? roll_back(site, server, program) : Outcome<>();
+    return has_failed ? roll_back(site, server, program) : SqlOutcome<>();
 }
 
 }  // namespace
 
-Outcome<> upgrade(Site& site, const Options& options) {
+SqlOutcome<> upgrade(Site& site, const Options& options) {
     Server server = TRY(site.server(options.name));
     const std::string& name = options.name;
     const auto print = [&](uint64_t version, const std::string& how, const std::string& more) {

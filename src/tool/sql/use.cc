@@ -30,7 +30,7 @@ Entrance entrance_of(const std::vector<Node>& nodes, uint16_t Node::* port) {
     return entrance;
 }
 
-Outcome<std::vector<Node>> nodes_with_port(Site& site) {
+SqlOutcome<std::vector<Node>> nodes_with_port(Site& site) {
     std::vector<Node> nodes = TRY(site.nodes());
     if (std::ranges::any_of(nodes, &Node::sql_port)) return nodes;
     return site.fail(app::kRefused, "no node has an SQL port; start them with --sql-port 5432");
@@ -75,8 +75,8 @@ std::string as_pattern(const std::string& name) {
 
 }  // namespace
 
-Outcome<> issue_password(Site& site, const Server& server, const std::string& database,
-                         const std::string& driver, const std::string& role) {
+SqlOutcome<> issue_password(Site& site, const Server& server, const std::string& database,
+                            const std::string& driver, const std::string& role) {
     const std::vector<Node> nodes = TRY(nodes_with_port(site));
     const Password password = new_password();
     TRY(site.order(server.name, json::Object()
@@ -117,8 +117,8 @@ Outcome<> issue_password(Site& site, const Server& server, const std::string& da
     return {};
 }
 
-Outcome<Visitor> admit_visitor(Site& site, const Server& server, const std::string& database,
-                               bool as_superuser) {
+SqlOutcome<Visitor> admit_visitor(Site& site, const Server& server, const std::string& database,
+                                  bool as_superuser) {
     const Password password = new_password();
     const std::string role = "asterias_visitor_" + runtime::random_hex(6);
     TRY(site.order(server.name, json::Object()
@@ -130,16 +130,16 @@ Outcome<Visitor> admit_visitor(Site& site, const Server& server, const std::stri
     return Visitor{role, password.text};
 }
 
-Outcome<> allow_outbox(Site& site, const std::string& server, const std::string& target) {
+SqlOutcome<> allow_outbox(Site& site, const std::string& server, const std::string& target) {
     return extend_users(site, server, "%W~" + as_pattern(target));
 }
 
-Outcome<> reset_password(Site& site, const Options& options) {
+SqlOutcome<> reset_password(Site& site, const Options& options) {
     return issue_password(site, TRY(site.server_of(options.name)), options.name, options.driver,
                           options.role);
 }
 
-Outcome<> shell(Site& site, const Options& options) {
+SqlOutcome<> shell(Site& site, const Options& options) {
     const Server server = TRY(site.server_of(options.name));
     const std::vector<Node> nodes = TRY(nodes_with_port(site));
     const auto [role, password] =
@@ -161,7 +161,7 @@ Outcome<> shell(Site& site, const Options& options) {
     return site.fail(app::kRefused, "psql is not installed; run apt install postgresql-client");
 }
 
-Outcome<> switch_over(Site& site, const Options& options) {
+SqlOutcome<> switch_over(Site& site, const Options& options) {
     const Server server = TRY(site.server(options.name));
     if (!server.find(Role::Synchronous))
         return site.fail(app::kRefused,
@@ -172,7 +172,7 @@ Outcome<> switch_over(Site& site, const Options& options) {
                                     .add("verb", "switchover")
                                     .add("from", from)
                                     .add("to", server.find(Role::Synchronous)->node)));
-    const auto has_changed = [&]() -> Outcome<bool> {
+    const auto has_changed = [&]() -> SqlOutcome<bool> {
         const Server now = TRY(site.server(server.name));
         if (now.find(Role::Synchronous)) to = now.find(Role::Primary)->node;
         return to != from;
@@ -183,7 +183,7 @@ Outcome<> switch_over(Site& site, const Options& options) {
     return {};
 }
 
-Outcome<> back_up(Site& site, const Options& options) {
+SqlOutcome<> back_up(Site& site, const Options& options) {
     const Server server = TRY(site.server(options.name));
     if (!server.find(server.setting("copies") > 1 ? Role::Synchronous : Role::Primary))
         return site.fail(app::kRefused, server.name + " does not commit now; run asterias why");
@@ -193,7 +193,7 @@ Outcome<> back_up(Site& site, const Options& options) {
     return {};
 }
 
-Outcome<> set_outbox(Site& site, const Options& options) {
+SqlOutcome<> set_outbox(Site& site, const Options& options) {
     const std::string kind = options.topic.empty() ? "queue" : "topic",
                       target = options.queue + options.topic;
     if (options.turns_off + !options.queue.empty() + !options.topic.empty() != 1)

@@ -17,14 +17,14 @@ namespace asterias::app {
 
 class SealedStore {
 public:
-    struct Parts {
+    struct SealedStoreParts {
         std::unique_ptr<Store> files;  // its calls may run on several threads at once
         std::string target;
         Bytes header;
         archive::Seal seal;
         std::string warning{};  // a likely cause of failures, which their errors mention
     };
-    explicit SealedStore(Parts parts) : parts_(std::move(parts)) {}
+    explicit SealedStore(SealedStoreParts parts) : parts_(std::move(parts)) {}
 
     Result<> put(const std::string& name, const Bytes& plain);
     Result<Bytes> get(const std::string& name);
@@ -40,7 +40,7 @@ private:
     Result<> check_header_if_due();
     std::unexpected<Error> about(const std::string& name, Error error);
 
-    const Parts parts_;
+    const SealedStoreParts parts_;
     std::mutex mutex_;
     std::set<std::string> writing_;
     Clock::time_point header_due_{};

@@ -99,7 +99,7 @@ public:
     }
 
 private:
-    struct Place {
+    struct RemotePath {
         std::string root, name;
     };
 
@@ -124,7 +124,8 @@ private:
         return server_;
     }
 
-    Result<> copy(RcloneServer& server, const Place& from, const Place& to, bool keeps) const {
+    Result<> copy(RcloneServer& server, const RemotePath& from, const RemotePath& to,
+                  bool keeps) const {
         auto settings = json::Object().add(keeps ? "IgnoreExisting" : "NoCheckDest", true);
         // To name a partial file, a newer rclone would make another request to the store.
         if (to.root == server.scratch().path()) settings.add("Inplace", true);
@@ -138,7 +139,7 @@ private:
                            timeout_);
     }
 
-    Result<Bytes> download(const Place& from) {
+    Result<Bytes> download(const RemotePath& from) {
         const auto server = TRY(running());
         const std::string local = std::to_string(++transfers_);
         const auto copied = copy(*server, from, {server->scratch().path(), local}, false);
@@ -148,7 +149,7 @@ private:
         return content;
     }
 
-    Result<> delete_file(const Place& file) {
+    Result<> delete_file(const RemotePath& file) {
         const auto server = TRY(running());
         return server->call("deletefile",
                             json::Object().add("fs", file.root).add("remote", file.name), timeout_);

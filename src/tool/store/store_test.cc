@@ -17,9 +17,9 @@ struct SealedFiles : testing::Test {
     }
     std::unique_ptr<SealedStore> open(const std::string& passphrase = "") const {
         const Ticket ticket = decode_ticket(ticket_for(passphrase).value()).value();
-        return std::make_unique<SealedStore>(
-            SealedStore::Parts{store_of(ticket, seconds(10)), ticket.target, ticket.header,
-                               archive::Seal::with_secret(ticket.header, ticket.secret).value()});
+        return std::make_unique<SealedStore>(SealedStore::SealedStoreParts{
+            store_of(ticket, seconds(10)), ticket.target, ticket.header,
+            archive::Seal::with_secret(ticket.header, ticket.secret).value()});
     }
 
     const std::unique_ptr<Scratch> scratch = Scratch::make().value();

@@ -30,7 +30,7 @@ auto with_retries(const Read& read) {
 
 class BlockingStore final : public port::ObjectStore {
 public:
-    explicit BlockingStore(SealedStore::Parts parts)
+    explicit BlockingStore(SealedStore::SealedStoreParts parts)
         : reads_ahead_(is_remote(parts.target)), store_(std::move(parts)) {}
     ~BlockingStore() override { store_.cancel(); }
 
@@ -139,7 +139,7 @@ Result<std::unique_ptr<port::ObjectStore>> open_stream_store(const std::string& 
         is_remote(target) ? served_store({.path = target.substr(kRclonePrefix.size())}, timeout)
                           : TRY(open_store(target, timeout));
     return std::make_unique<BlockingStore>(
-        SealedStore::Parts{std::move(files), target, header, seal});
+        SealedStore::SealedStoreParts{std::move(files), target, header, seal});
 }
 
 }  // namespace asterias::app

@@ -23,7 +23,7 @@ void run_as_batch() {
 
 // What the threads use. They may outlive the store.
 struct ThreadedStore::Shared {
-    explicit Shared(SealedStore::Parts parts) : store(std::move(parts)) {}
+    explicit Shared(SealedStore::SealedStoreParts parts) : store(std::move(parts)) {}
 
     // Runs a call, unless it has ended meanwhile.
     void work(uint64_t call) {
@@ -33,7 +33,7 @@ struct ThreadedStore::Shared {
         ++running;
         lock.unlock();
         run_as_batch();
-        Result<Outcome> outcome = entry.mapped()(store);
+        Result<StoreOutcome> outcome = entry.mapped()(store);
         lock.lock();
         --running;
         idle.notify_all();
@@ -57,8 +57,8 @@ Result<std::shared_ptr<ThreadedStore>> ThreadedStore::open(port::Shard& shard,
     const auto seal = archive::Seal::with_secret(ticket.header, ticket.secret);
     if (!seal) return fail(seal.error().code, "the keys of the store: " + seal.error().context);
     const auto shared = std::make_shared<Shared>(
-        SealedStore::Parts{store_of(ticket, kStoreCallTime), ticket.target, ticket.header, *seal,
-                           warning_of_expiry(ticket.remote)});
+        SealedStore::SealedStoreParts{store_of(ticket, kStoreCallTime), ticket.target,
+                                      ticket.header, *seal, warning_of_expiry(ticket.remote)});
     try {
         std::shared_ptr<ThreadedStore> self(new ThreadedStore(shard, ticket.target, shared));
         shared->owner = self;
@@ -101,25 +101,25 @@ void ThreadedStore::wait_for_threads(Duration most) {
     shared_->idle.wait_for(lock, most, [this] { return shared_->running == 0; });
 }
 
-void ThreadedStore::finish(uint64_t call, Result<Outcome> outcome) {
+void ThreadedStore::finish(uint64_t call, Result<StoreOutcome> outcome) {
     if (const auto entry = waiting_.extract(call)) entry.mapped()->set(std::move(outcome));
 }
 
-port::Task<Result<ThreadedStore::Outcome>> ThreadedStore::run(Work work) {
+port::Task<Result<ThreadedStore::StoreOutcome>> ThreadedStore::run(Work work) {
     if (is_closed_) co_return fail(Errc::Closed, "the store is closed");
     // A call that ends before a thread has taken it frees its content, and does nothing.
-    struct Call {
+    struct QueuedStoreCall {
         std::shared_ptr<ThreadedStore> self;
         uint64_t id;
         port::TimerId timer{};
-        ~Call() {
+        ~QueuedStoreCall() {
             self->shard_.timers().cancel(timer);
             self->waiting_.erase(id);
             const std::lock_guard lock(self->shared_->mutex);
             self->shared_->queued.erase(id);
         }
     } call{shared_from_this(), ++calls_};
-    port::OneShot<Result<Outcome>> done(shard_);
+    port::OneShot<Result<StoreOutcome>> done(shard_);
     waiting_[call.id] = &done;
     call.timer = shard_.timers().after(kStoreCallTime, [this, id = call.id] {
         finish(id, fail(Errc::Timeout, target_ + " has not answered (schedule-store-timeout)"));
@@ -133,27 +133,27 @@ port::Task<Result<ThreadedStore::Outcome>> ThreadedStore::run(Work work) {
 }
 
 port::Task<Result<>> ThreadedStore::put(std::string name, Bytes plain) {
-    Work work = [name, plain](SealedStore& store) -> Result<Outcome> {
+    Work work = [name, plain](SealedStore& store) -> Result<StoreOutcome> {
         TRY(store.put(name, plain));
-        return Outcome();
+        return StoreOutcome();
     };
     CO_TRY(co_await run(std::move(work)));
     co_return Result<>();
 }
 
 port::Task<Result<Bytes>> ThreadedStore::get(std::string name) {
-    Work work = [name](SealedStore& store) -> Result<Outcome> {
-        return Outcome{.content = TRY(store.get(name))};
+    Work work = [name](SealedStore& store) -> Result<StoreOutcome> {
+        return StoreOutcome{.content = TRY(store.get(name))};
     };
-    Outcome outcome = CO_TRY(co_await run(std::move(work)));
+    StoreOutcome outcome = CO_TRY(co_await run(std::move(work)));
     co_return std::move(outcome.content);
 }
 
 port::Task<Result<port::ObjectStore::Sizes>> ThreadedStore::list(std::string folder) {
-    Work work = [folder](SealedStore& store) -> Result<Outcome> {
-        return Outcome{.sizes = TRY(store.list(folder))};
+    Work work = [folder](SealedStore& store) -> Result<StoreOutcome> {
+        return StoreOutcome{.sizes = TRY(store.list(folder))};
     };
-    Outcome outcome = CO_TRY(co_await run(std::move(work)));
+    StoreOutcome outcome = CO_TRY(co_await run(std::move(work)));
     co_return std::move(outcome.sizes);
 }
 
@@ -163,9 +163,9 @@ port::Task<Result<>> ThreadedStore::remove(std::vector<std::string> names) {
         const auto first = left.first(std::min(left.size(), kNamesPerRemoval));
         left = left.subspan(first.size());
         const Store::Names some(first.begin(), first.end());
-        Work work = [some](SealedStore& store) -> Result<Outcome> {
+        Work work = [some](SealedStore& store) -> Result<StoreOutcome> {
             TRY(store.remove(some));
-            return Outcome();
+            return StoreOutcome();
         };
         CO_TRY(co_await run(std::move(work)));
     }

@@ -34,22 +34,22 @@ public:
     void wait_for_threads(Duration most);
 
 private:
-    struct Outcome {
+    struct StoreOutcome {
         Bytes content{};
         Sizes sizes{};
     };
-    using Work = std::function<Result<Outcome>(SealedStore&)>;
+    using Work = std::function<Result<StoreOutcome>(SealedStore&)>;
     struct Shared;
 
     ThreadedStore(port::Shard& shard, std::string target, std::shared_ptr<Shared> shared);
-    port::Task<Result<Outcome>> run(Work work);
-    void finish(uint64_t call, Result<Outcome> outcome);
+    port::Task<Result<StoreOutcome>> run(Work work);
+    void finish(uint64_t call, Result<StoreOutcome> outcome);
 
     port::Shard& shard_;
     const std::string target_;
     const std::shared_ptr<Shared> shared_;
     std::shared_ptr<runtime::Workers> threads_;
-    std::map<uint64_t, port::OneShot<Result<Outcome>>*> waiting_;
+    std::map<uint64_t, port::OneShot<Result<StoreOutcome>>*> waiting_;
     uint64_t calls_ = 0;
     bool is_closed_ = false;
 };

@@ -50,12 +50,12 @@ constexpr std::pair<std::string_view, Kind> kCodeWords[] = {
     {"WRONGTYPE", WrongType},
 };
 
-enum class Place : uint8_t { Start, End, Anywhere };
-using enum Place;
+enum class PhrasePosition : uint8_t { Start, End, Anywhere };
+using enum PhrasePosition;
 
 struct Phrase {
     Kind kind;
-    Place place;
+    PhrasePosition place;
     std::string_view text;
     Kind general = None;  // the error must also have this general kind, unless it is None
 };

@@ -37,7 +37,7 @@ std::vector<std::string> hosts_of(const config::Settings& settings) {
 
 }  // namespace
 
-NodeKeyring::NodeKeyring(Parts parts)
+NodeKeyring::NodeKeyring(KeyringParts parts)
     : parts_(std::move(parts)),
       files_(parts_.running.settings.data),
       own_certificate_(parts_.doors->context() != nullptr),

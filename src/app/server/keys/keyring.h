@@ -20,7 +20,7 @@ namespace asterias::app {
 class NodeKeyring final : public port::Keyring {
 public:
     // The references outlive the keyring, which is destroyed when the loop has ended.
-    struct Parts {
+    struct KeyringParts {
         runtime::Runtime& runtime;
         std::shared_ptr<runtime::PeerTls> peers;
         std::shared_ptr<runtime::Tls> doors;  // has a certificate only with tls-cert
@@ -28,7 +28,7 @@ public:
         Registry& registry;
         Log log;
     };
-    explicit NodeKeyring(Parts parts);
+    explicit NodeKeyring(KeyringParts parts);
 
     // The settings have changed. Errors: InvalidArgument (tls-client-ca); then nothing has changed.
     Result<void> renew_with(const config::Settings& settings);
@@ -57,7 +57,7 @@ private:
     void renew();
     void watch();
 
-    const Parts parts_;
+    const KeyringParts parts_;
     const KeyFiles files_;
     const bool own_certificate_;
     Counter& renewals_;

@@ -38,7 +38,7 @@ std::vector<std::string> endangered_keyspaces(node::ClusterAccess& access,
 
 }  // namespace
 
-Census::Census(Parts parts, node::CallTable& calls)
+Census::Census(CensusParts parts, node::CallTable& calls)
     : parts_(std::move(parts)), started_(parts_.access.now()) {
     calls.add(kCensusCall, [this](Bytes payload) { return answer(std::move(payload)); });
 }
@@ -74,7 +74,7 @@ port::Task<Result<Bytes>> Census::answer(Bytes payload) {
     if (!query || query->depth > management::Depth::Holdings)
         co_return fail(Errc::InvalidArgument, "the query cannot be read");
     edge_amqp::Inspection inspection{std::move(*query)};
-    management::Place& from = inspection.query.from;
+    management::CensusCursor& from = inspection.query.from;
     if (inspection.query.depth == management::Depth::Node)
         inspection.page.node = co_await describe_node();
     else

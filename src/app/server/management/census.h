@@ -17,7 +17,7 @@ namespace asterias::app {
 class Census {
 public:
     // The references outlive the census.
-    struct Parts {
+    struct CensusParts {
         runtime::Runtime& runtime;
         node::ClusterAccess& access;
         port::Scope& scope;  // for the calls to nodes
@@ -25,7 +25,7 @@ public:
         // Runs on that shard, and returns null if the shard has no open AMQP port.
         std::function<edge_amqp::Inspected*(ShardId)> door_of;
     };
-    Census(Parts parts, node::CallTable& calls);
+    Census(CensusParts parts, node::CallTable& calls);
 
     // Calls `done` once. Few calls go to one node at a time, so that clients cannot use up the
     // peer-calls-max that the cluster itself needs.
@@ -42,7 +42,7 @@ private:
     port::Task<bool> inspect_shard(edge_amqp::Inspection& inspection);
     port::Task<management::Node> describe_node();
 
-    const Parts parts_;
+    const CensusParts parts_;
     const Instant started_;
     std::map<NodeId, Line> lines_;
 };

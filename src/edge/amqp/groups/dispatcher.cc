@@ -54,7 +54,7 @@ void Dispatcher::add(Session::Item item) {
 
 void Dispatcher::after_steps(std::move_only_function<void()> action) {
     if (queued_bytes() == 0) return action();
-    add({{}, [then = std::move(action)](const Step&, const Outcome&) mutable { then(); }});
+    add({{}, [then = std::move(action)](const Step&, const QueueOutcome&) mutable { then(); }});
 }
 
 void Dispatcher::close() {
@@ -98,7 +98,7 @@ void Dispatcher::report_results() {
     while (!entries_.empty() && entries_.front().is_sent && entries_.front().parts == 0) {
         Session::Then then = std::move(entries_.front().item.then);
         const Step step = entries_.front().item.step;
-        const Outcome outcome = std::move(entries_.front().outcome);
+        const QueueOutcome outcome = std::move(entries_.front().outcome);
         pop();
         misses_ = 0;
         if (then && listener_) then(step, outcome);
@@ -200,7 +200,7 @@ void Dispatcher::send_wave(size_t wave, const std::vector<Route>& routes) {
     if (std::ranges::any_of(routes, needs_properties) && !std::exchange(sends_properties_, true))
         return look_up(wave);
     const bool is_atomic = entries_.front().item.joined > 0;
-    Parts parts;
+    PartsByGroup parts;
     size_t copies = 0, taken = 0;
     for (; taken < wave && copies <= queue::kAtomicRecordsMax; ++taken) {
         Entry& entry = entries_[taken];
@@ -222,7 +222,7 @@ void Dispatcher::send_wave(size_t wave, const std::vector<Route>& routes) {
     if (under_way_.empty()) advance_later();
 }
 
-void Dispatcher::divide(Entry& entry, const Route* route, Parts& parts) {
+void Dispatcher::divide(Entry& entry, const Route* route, PartsByGroup& parts) {
     const Step& step = entry.item.step;
     const auto add_part = [&](Group group) -> Step& {
         ++entry.parts;
@@ -257,7 +257,7 @@ void Dispatcher::divide(Entry& entry, const Route* route, Parts& parts) {
     if (part.verb == Verb::DeclareQueue) part.flags |= queue::flag::kPassive;
 }
 
-void Dispatcher::send_parts(Parts parts, bool is_atomic) {
+void Dispatcher::send_parts(PartsByGroup parts, bool is_atomic) {
     joint_ = is_atomic && parts.size() > 1 ? std::make_shared<Joint>(parts.size()) : nullptr;
     for (auto& [group, of_group] : parts) {
         Session& session = legs_.in(group);
@@ -266,7 +266,7 @@ void Dispatcher::send_parts(Parts parts, bool is_atomic) {
         for (Part& part : of_group) {
             sent.push_back(part.entry);
             session.add({std::move(part.step),
-                         [this, group](const Step& step, const Outcome& outcome) {
+                         [this, group](const Step& step, const QueueOutcome& outcome) {
                              on_result(group, step, outcome);
                          },
                          is_atomic ? left-- : 0, joint_});
@@ -277,7 +277,7 @@ void Dispatcher::send_parts(Parts parts, bool is_atomic) {
 // --- the side of the sessions --------------------------------------------------------------------
 
 // The result is reported at once, because the first deliveries of a consumer follow it directly.
-void Dispatcher::on_result(Group group, const Step& step, const Outcome& outcome) {
+void Dispatcher::on_result(Group group, const Step& step, const QueueOutcome& outcome) {
     const auto sent = under_way_.find(group);
     Entry& entry = *sent->second.front();
     sent->second.pop_front();

@@ -35,7 +35,7 @@ public:
 private:
     struct Entry {
         Session::Item item;
-        Outcome outcome{};
+        QueueOutcome outcome{};
         std::bitset<kv::kQueueGroupsMax + 1> done_in{};
         size_t answer = 0;  // the index of its route, if it needs one
         size_t parts = 0;   // that are under way
@@ -46,7 +46,7 @@ private:
         Entry* entry;
         Step step;
     };
-    using Parts = std::map<Group, std::vector<Part>>;
+    using PartsByGroup = std::map<Group, std::vector<Part>>;
 
     bool wants_results() const override { return listener_ || legs_.is_spread(); }
     void on_progress() override;
@@ -65,9 +65,9 @@ private:
     static bool needs_route(const Entry& entry);
     void look_up(size_t wave);
     void send_wave(size_t wave, const std::vector<queue::Route>& routes);
-    void divide(Entry& entry, const queue::Route* route, Parts& parts);
-    void send_parts(Parts parts, bool is_atomic);
-    void on_result(Group group, const Step& step, const Outcome& outcome);
+    void divide(Entry& entry, const queue::Route* route, PartsByGroup& parts);
+    void send_parts(PartsByGroup parts, bool is_atomic);
+    void on_result(Group group, const Step& step, const QueueOutcome& outcome);
     void report_results();
     // Drops the steps that have not left, and closes the sessions.
     void stop();
@@ -79,7 +79,7 @@ private:
     size_t bytes_ = 0;
     std::map<Group, std::deque<Entry*>> under_way_;  // has no empty list
     std::shared_ptr<Joint> joint_;                   // of the last transaction over groups
-    std::vector<queue::Place> stale_;                // the places of the steps that were bounced
+    std::vector<queue::QueueLocation> stale_;        // the places of the steps that were bounced
     size_t misses_ = 0;                              // waves with a bounce since the last result
     bool sends_properties_ = false;                  // a route has depended on them
     bool is_waiting_ = false, will_advance_ = false, will_close_ = false, has_stopped_ = false;
@@ -90,7 +90,7 @@ private:
 // The dispatchers of one door.
 class Dispatchers {
 public:
-    Dispatchers(Holder& first, Duration lease_time) : holders(first, lease_time) {}
+    Dispatchers(AmqpGatewayLease& first, Duration lease_time) : holders(first, lease_time) {}
 
     // The dispatcher lives until it has told its listener that it has ended, or until it has ended
     // after Dispatcher::abandon().
@@ -99,7 +99,7 @@ public:
     void remove(const Dispatcher& dispatcher);
     edge::Gateway& gateway() const { return holders.of_owner.gateway; }
 
-    Holders holders;
+    AmqpGatewayLeases holders;
 
 private:
     std::map<const Dispatcher*, std::unique_ptr<Dispatcher>> open_;

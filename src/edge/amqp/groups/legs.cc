@@ -4,24 +4,24 @@
 
 namespace asterias::edge_amqp {
 
-Holder& Holders::of(Group group) {
+AmqpGatewayLease& AmqpGatewayLeases::of(Group group) {
     if (group == kOwner) return of_owner;
     return others_.try_emplace(group, of_owner.gateway, lease_time_, queue::facet_of(group))
         .first->second;
 }
 
-bool Holders::has_sessions() const {
+bool AmqpGatewayLeases::has_sessions() const {
     return of_owner.has_sessions() ||
-           std::ranges::any_of(std::views::values(others_), &Holder::has_sessions);
+           std::ranges::any_of(std::views::values(others_), &AmqpGatewayLease::has_sessions);
 }
 
-void Holders::release() {
+void AmqpGatewayLeases::release() {
     of_owner.release();
     for (auto& [group, holder] : others_)
         holder.release();
 }
 
-Legs::Legs(Holders& holders, Bytes connection, Owner& owner, Session::Listener& channel)
+Legs::Legs(AmqpGatewayLeases& holders, Bytes connection, Owner& owner, Session::Listener& channel)
     : holders_(holders), connection_(std::move(connection)), owner_(owner), channel_(&channel) {
     in(kOwner);
 }
@@ -62,7 +62,7 @@ void Legs::note_ordered(const Step& step) {
     call_next_turn();
 }
 
-void Legs::note_result(Group group, const Step& step, const Outcome& outcome) {
+void Legs::note_result(Group group, const Step& step, const QueueOutcome& outcome) {
     Leg& leg = legs_.at(group);
     if (settles(step.verb)) leg.settled.add(step.number, step.count);
     if (step.verb == Verb::Consume && group != kOwner) consumers_[step.number] = group;

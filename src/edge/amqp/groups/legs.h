@@ -11,19 +11,20 @@ namespace asterias::edge_amqp {
 using queue::Group, queue::kOwner;
 
 // The leases of one door, one in each group.
-class Holders {
+class AmqpGatewayLeases {
 public:
-    Holders(Holder& first, Duration lease_time) : of_owner(first), lease_time_(lease_time) {}
+    AmqpGatewayLeases(AmqpGatewayLease& first, Duration lease_time)
+        : of_owner(first), lease_time_(lease_time) {}
 
-    Holder& of(Group group);
+    AmqpGatewayLease& of(Group group);
     bool has_sessions() const;
     void release();
 
-    Holder& of_owner;
+    AmqpGatewayLease& of_owner;
 
 private:
     const Duration lease_time_;
-    std::map<Group, Holder> others_;
+    std::map<Group, AmqpGatewayLease> others_;
 };
 
 class Legs {
@@ -44,7 +45,7 @@ public:
     };
 
     // Opens the session at the owner. `channel` receives the deliveries.
-    Legs(Holders& holders, Bytes connection, Owner& owner, Session::Listener& channel);
+    Legs(AmqpGatewayLeases& holders, Bytes connection, Owner& owner, Session::Listener& channel);
     Legs(const Legs&) = delete;
 
     // Opens the session if necessary. Requires: neither close() nor abandon() was called.
@@ -58,7 +59,7 @@ public:
     // Call it when the channel has ordered the step, to free its room under the prefetch.
     void note_ordered(const Step& step);
     // Call it when the step has run in this group.
-    void note_result(Group group, const Step& step, const Outcome& outcome);
+    void note_result(Group group, const Step& step, const QueueOutcome& outcome);
     // From now on, the channel cannot tell the oldest claim of a group, and the prefetch is shared.
     void spread() { is_spread_ = true; }
     bool is_spread() const { return is_spread_; }
@@ -96,7 +97,7 @@ private:
 
     void call_next_turn();
 
-    Holders& holders_;
+    AmqpGatewayLeases& holders_;
     const Bytes connection_;
     Owner& owner_;
     Session::Listener* channel_;

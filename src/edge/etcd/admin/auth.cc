@@ -183,7 +183,7 @@ Edits plan_revoke_permission(const edge::Directory& known,
 // --- running a request ---------------------------------------------------------------------------
 
 // Returns null after it has failed the call.
-edge::DirectoryPtr users_for(Call& call, bool is_allowed) {
+edge::DirectoryPtr users_for(EtcdCall& call, bool is_allowed) {
     edge::DirectoryPtr known = call.parts().access.logins().directory();
     if (!is_allowed) call.fail(call.denial({}));
     if (!known) call.fail({Code::Unimplemented, "asterias: this node cannot store users"});
@@ -200,8 +200,8 @@ Status status_of_change(const Error& error) {
 }
 
 // A cancelled call leaves its change in the queue of the node, so the budget counts the change.
-void store_edits(Call& call, std::vector<users::Edit> edits, size_t request_bytes,
-                 std::move_only_function<void(Call&, const Result<size_t>&)> done) {
+void store_edits(EtcdCall& call, std::vector<users::Edit> edits, size_t request_bytes,
+                 std::move_only_function<void(EtcdCall&, const Result<size_t>&)> done) {
     constexpr size_t kChangeBytes = size_t{64} * 1024;
     edge::Gateway& gateway = call.parts().gateway;
     if (gateway.command_budget.refuses()) return call.fail(etcd::kTooManyRequests.status());
@@ -219,18 +219,18 @@ void store_edits(Call& call, std::vector<users::Edit> edits, size_t request_byte
 
 // If another change came first, a second plan finds the error that etcd's clients know.
 template <etcd::Message Request>
-void change_users(Call& call, const Bytes& bytes,
+void change_users(EtcdCall& call, const Bytes& bytes,
                   Edits (*plan)(const edge::Directory&, const Request&)) {
     const auto request = read_request<Request>(call, bytes);
     const edge::DirectoryPtr known = request ? users_for(call, edits_users(call.user())) : nullptr;
     if (!known) return;
     Edits edits = plan(*known, *request);
     if (!edits) return call.fail(edits.error());
-    const auto conclude = [plan, asked = *request](Call& same, const Result<size_t>& result) {
+    const auto conclude = [plan, asked = *request](EtcdCall& same, const Result<size_t>& result) {
         if (result) return same.answer(same.parts().backend.revision(), {});
         const Status status = status_of_change(result.error());
         if (status.code != Code::FailedPrecondition) return same.fail(status);
-        store_edits(same, {}, 0, [plan, asked, status](Call& still, const Result<size_t>&) {
+        store_edits(same, {}, 0, [plan, asked, status](EtcdCall& still, const Result<size_t>&) {
             const Edits again = plan(*still.parts().access.logins().directory(), asked);
             still.fail(again ? status : again.error());
         });
@@ -239,28 +239,28 @@ void change_users(Call& call, const Bytes& bytes,
 }
 
 template <etcd::Message Response>
-void answer_with(Call& call, const Response& response) {
+void answer_with(EtcdCall& call, const Response& response) {
     call.answer(call.parts().backend.revision(), etcd::encode(response));
 }
 
 }  // namespace
 
-void serve_authenticate(Call& call, const Bytes& bytes) {
+void serve_authenticate(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::AuthenticateRequest>(call, bytes);
     if (!request) return;
     call.parts().access.log_in(
         call.peer(), request->name.str(), request->password.str(),
-        call.then<std::string>([](Call& same, const std::string& token) {
+        call.then<std::string>([](EtcdCall& same, const std::string& token) {
             answer_with(same, etcd::AuthenticateResponse{.token = {Bytes::copy(token)}});
         }));
 }
 
-void serve_auth_status(Call& call, const Bytes&) {
+void serve_auth_status(EtcdCall& call, const Bytes&) {
     const edge::DirectoryPtr known = call.parts().access.logins().directory();
     answer_with(call, etcd::AuthStatusResponse{.enabled = known && needs_logins(*known)});
 }
 
-void serve_user_list(Call& call, const Bytes&) {
+void serve_user_list(EtcdCall& call, const Bytes&) {
     const edge::DirectoryPtr known = users_for(call, edits_users(call.user()));
     if (!known) return;
     etcd::AuthUserListResponse response;
@@ -269,7 +269,7 @@ void serve_user_list(Call& call, const Bytes&) {
     answer_with(call, response);
 }
 
-void serve_user_get(Call& call, const Bytes& bytes) {
+void serve_user_get(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::AuthNameRequest>(call, bytes);
     if (!request) return;
     const bool is_own = request->name.view() == call.user().shown_name();
@@ -284,7 +284,7 @@ void serve_user_get(Call& call, const Bytes& bytes) {
     answer_with(call, response);
 }
 
-void serve_role_list(Call& call, const Bytes&) {
+void serve_role_list(EtcdCall& call, const Bytes&) {
     const edge::DirectoryPtr known = users_for(call, edits_users(call.user()));
     if (!known) return;
     etcd::AuthRolesResponse response;
@@ -294,7 +294,7 @@ void serve_role_list(Call& call, const Bytes&) {
     answer_with(call, response);
 }
 
-void serve_role_get(Call& call, const Bytes& bytes) {
+void serve_role_get(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::AuthRoleRequest>(call, bytes);
     if (!request) return;
     const edge::User& user = call.user();
@@ -314,39 +314,47 @@ void serve_role_get(Call& call, const Bytes& bytes) {
     answer_with(call, response);
 }
 
-void serve_auth_enable(Call& call, const Bytes& bytes) { change_users(call, bytes, plan_enable); }
+void serve_auth_enable(EtcdCall& call, const Bytes& bytes) {
+    change_users(call, bytes, plan_enable);
+}
 
-void serve_auth_disable(Call& call, const Bytes& bytes) { change_users(call, bytes, plan_disable); }
+void serve_auth_disable(EtcdCall& call, const Bytes& bytes) {
+    change_users(call, bytes, plan_disable);
+}
 
-void serve_user_add(Call& call, const Bytes& bytes) { change_users(call, bytes, plan_user_add); }
+void serve_user_add(EtcdCall& call, const Bytes& bytes) {
+    change_users(call, bytes, plan_user_add);
+}
 
-void serve_user_delete(Call& call, const Bytes& bytes) {
+void serve_user_delete(EtcdCall& call, const Bytes& bytes) {
     change_users(call, bytes, plan_user_delete);
 }
 
-void serve_change_password(Call& call, const Bytes& bytes) {
+void serve_change_password(EtcdCall& call, const Bytes& bytes) {
     change_users(call, bytes, plan_password);
 }
 
-void serve_grant_role(Call& call, const Bytes& bytes) {
+void serve_grant_role(EtcdCall& call, const Bytes& bytes) {
     change_users(call, bytes, plan_grant_role);
 }
 
-void serve_revoke_role(Call& call, const Bytes& bytes) {
+void serve_revoke_role(EtcdCall& call, const Bytes& bytes) {
     change_users(call, bytes, plan_revoke_role);
 }
 
-void serve_role_add(Call& call, const Bytes& bytes) { change_users(call, bytes, plan_role_add); }
+void serve_role_add(EtcdCall& call, const Bytes& bytes) {
+    change_users(call, bytes, plan_role_add);
+}
 
-void serve_role_delete(Call& call, const Bytes& bytes) {
+void serve_role_delete(EtcdCall& call, const Bytes& bytes) {
     change_users(call, bytes, plan_role_delete);
 }
 
-void serve_grant_permission(Call& call, const Bytes& bytes) {
+void serve_grant_permission(EtcdCall& call, const Bytes& bytes) {
     change_users(call, bytes, plan_grant_permission);
 }
 
-void serve_revoke_permission(Call& call, const Bytes& bytes) {
+void serve_revoke_permission(EtcdCall& call, const Bytes& bytes) {
     change_users(call, bytes, plan_revoke_permission);
 }
 

@@ -35,11 +35,11 @@ etcd::StatusResponse status_of(const Answered<etcd::Stepped>& read,
 
 // A full disk or quota refuses writes only while it is full, and so stores no alarm. The node lists
 // one for itself, which ends soon after the last refusal.
-bool has_met_full_store(const Parts& parts) {
+bool has_met_full_store(const EtcdParts& parts) {
     return parts.gateway.now() < parts.options.node->full_until.load();
 }
 
-void list_alarms(Call& call, const etcd::Stepped& read) {
+void list_alarms(EtcdCall& call, const etcd::Stepped& read) {
     std::vector<uint64_t> members = size_in(read).alarms;
     const uint64_t own = call.parts().gateway.about.node;
     if (has_met_full_store(call.parts()) && !std::ranges::count(members, own))
@@ -55,40 +55,42 @@ struct Hashing {
     int64_t present;  // the revision of the store at the beginning
 };
 
-void hash_pages(Call& call, const Hashing& hashing) {
+void hash_pages(EtcdCall& call, const Hashing& hashing) {
     call.parts().backend.step(
         etcd::Step::Page, etcd::Effect::Reads, etcd::encode(hashing.rest),
-        call.then<etcd::Stepped>([next = hashing](Call& same, const etcd::Stepped& read) mutable {
-            const auto page = etcd::decode<etcd::RangeResponse>(read.message, SIZE_MAX);
-            if (!page) return same.fail({Code::Internal, page.error().context});
-            for (const etcd::KeyValue& one : page->kvs)
-                next.response.hash = crc32c(etcd::encode(one).view(), next.response.hash);
-            const Bytes rest = etcd::decode<etcd::Remainder>(read.message, SIZE_MAX)
-                                   .value_or(etcd::Remainder())
-                                   .key;
-            if (rest.empty() && (!page->more || page->kvs.empty()))
-                return same.answer(next.present, etcd::encode(next.response));
-            next.rest.key = !rest.empty() ? rest : etcd::KeyRange::of(page->kvs.back().key).end;
-            hash_pages(same, next);
-        }));
+        call.then<etcd::Stepped>(
+            [next = hashing](EtcdCall& same, const etcd::Stepped& read) mutable {
+                const auto page = etcd::decode<etcd::RangeResponse>(read.message, SIZE_MAX);
+                if (!page) return same.fail({Code::Internal, page.error().context});
+                for (const etcd::KeyValue& one : page->kvs)
+                    next.response.hash = crc32c(etcd::encode(one).view(), next.response.hash);
+                const Bytes rest = etcd::decode<etcd::Remainder>(read.message, SIZE_MAX)
+                                       .value_or(etcd::Remainder())
+                                       .key;
+                if (rest.empty() && (!page->more || page->kvs.empty()))
+                    return same.answer(next.present, etcd::encode(next.response));
+                next.rest.key = !rest.empty() ? rest : etcd::KeyRange::of(page->kvs.back().key).end;
+                hash_pages(same, next);
+            }));
 }
 
 // The hash covers the keys as of one revision. Earlier versions stay out, because the sweep after a
 // compaction would change the hash of a revision while it runs.
-void hash_keys(Call& call, int64_t revision, bool shows_compaction) {
+void hash_keys(EtcdCall& call, int64_t revision, bool shows_compaction) {
     if (!may(call.user(), etcd::Use::Read, {})) return call.fail(call.denial({}));
-    call.parts().backend.step(etcd::Step::Size, etcd::Effect::Reads, {},
-                              call.then<etcd::Stepped>([revision, shows_compaction](
-                                                           Call& same, const etcd::Stepped& read) {
-                                  const Bytes zero = Bytes::literal({"\0", 1});
-                                  const int64_t compacted = size_in(read).compacted;
-                                  hash_pages(same, {{zero, zero, kHashedKeysAtOnce,
-                                                     revision > 0 ? revision : read.revision},
-                                                    {.compact_revision = !shows_compaction ? 0
-                                                                         : compacted > 0 ? compacted
-                                                                                         : -1},
-                                                    read.revision});
-                              }));
+    call.parts().backend.step(
+        etcd::Step::Size, etcd::Effect::Reads, {},
+        call.then<etcd::Stepped>(
+            [revision, shows_compaction](EtcdCall& same, const etcd::Stepped& read) {
+                const Bytes zero = Bytes::literal({"\0", 1});
+                const int64_t compacted = size_in(read).compacted;
+                hash_pages(
+                    same, {{zero, zero, kHashedKeysAtOnce, revision > 0 ? revision : read.revision},
+                           {.compact_revision = !shows_compaction ? 0
+                                                : compacted > 0   ? compacted
+                                                                  : -1},
+                           read.revision});
+            }));
 }
 
 }  // namespace
@@ -97,20 +99,20 @@ etcd::Size size_in(const etcd::Stepped& read) {
     return etcd::decode<etcd::Size>(read.message).value_or(etcd::Size());
 }
 
-void serve_status(Call& call, const Bytes&) {
+void serve_status(EtcdCall& call, const Bytes&) {
     call.parts().backend.step(
         etcd::command_of(etcd::Step::Size, etcd::Effect::Reads),
         [self = call.weak()](const Answered<etcd::Stepped>& read) {
-            Call* same = self.get();
+            EtcdCall* same = self.get();
             if (!same) return;
             const Backend& backend = same->parts().backend;
             same->answer(backend.revision(), etcd::encode(status_of(read, backend.evidence())));
         },
-        Backend::Patience::Brief);
+        Backend::TimeoutKind::Brief);
 }
 
 // An alarm stops the writes of all users, as a quota does, so it needs the same right.
-void serve_alarm(Call& call, const Bytes& bytes) {
+void serve_alarm(EtcdCall& call, const Bytes& bytes) {
     using Action = etcd::AlarmRequest::Action;
     const auto request = read_request<etcd::AlarmRequest>(call, bytes);
     if (!request) return;
@@ -133,15 +135,15 @@ void serve_alarm(Call& call, const Bytes& bytes) {
     pass_on(call, etcd::Step::Alarm, etcd::Effect::Frees, etcd::encode(*request));
 }
 
-void serve_hash(Call& call, const Bytes&) { hash_keys(call, 0, false); }
+void serve_hash(EtcdCall& call, const Bytes&) { hash_keys(call, 0, false); }
 
-void serve_hash_kv(Call& call, const Bytes& bytes) {
+void serve_hash_kv(EtcdCall& call, const Bytes& bytes) {
     if (const auto request = read_request<etcd::HashKVRequest>(call, bytes))
         hash_keys(call, request->revision, true);
 }
 
 // The engine frees the space of compacted revisions by itself, so only the header is answered.
-void serve_defragment(Call& call, const Bytes&) {
+void serve_defragment(EtcdCall& call, const Bytes&) {
     pass_on(call, etcd::Step::Revision, etcd::Effect::Reads, {});
 }
 

@@ -37,7 +37,7 @@ void add_renamed(std::string& page, std::string_view all) {
     }
 }
 
-std::string metrics_page(const Parts& parts, const Answered<etcd::Stepped>& read) {
+std::string metrics_page(const EtcdParts& parts, const Answered<etcd::Stepped>& read) {
     edge::Gateway& gateway = parts.gateway;
     Registry now;
     const auto show = [&now](std::string_view name, std::string_view help, auto value,
@@ -79,18 +79,18 @@ std::string metrics_page(const Parts& parts, const Answered<etcd::Stepped>& read
 
 }  // namespace
 
-void serve_metrics_page(Call& call, const Bytes&) {
+void serve_metrics_page(EtcdCall& call, const Bytes&) {
     const bool is_guest = call.user().is_guest && call.user().shown_name() == users::kDefault;
     if (is_guest && call.parts().access.logins().has_users_or_is_closed())
         return call.fail(etcd::kUserEmpty.status());
     call.parts().backend.step(
         etcd::command_of(etcd::Step::Size, etcd::Effect::Reads),
         [self = call.weak()](const Answered<etcd::Stepped>& read) {
-            if (Call* same = self.get(); same && !same->is_finished())
+            if (EtcdCall* same = self.get(); same && !same->is_finished())
                 same->answer_page(200, "text/plain; version=0.0.4; charset=utf-8",
                                   metrics_page(same->parts(), read));
         },
-        Backend::Patience::Brief);
+        Backend::TimeoutKind::Brief);
 }
 
 }  // namespace asterias::edge_etcd

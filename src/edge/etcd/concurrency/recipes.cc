@@ -63,8 +63,8 @@ std::array<etcd::KeyValue, 2> keys_found(const etcd::Stepped& stepped) {
 
 // Runs a transaction that writes, with the rights of the call's user. `done` runs even if the call
 // has ended, but not if this function fails the call.
-void transact(Call& call, const etcd::TxnRequest& txn, Done<etcd::Stepped> done,
-              Backend::Patience patience = Backend::Patience::Usual) {
+void transact(EtcdCall& call, const etcd::TxnRequest& txn, Done<etcd::Stepped> done,
+              Backend::TimeoutKind timeout_kind = Backend::TimeoutKind::Usual) {
     etcd::Effect effect = etcd::Effect::Frees;
     std::optional<Bytes> denied;
     etcd::for_each_use(txn, [&](etcd::Use use, const etcd::KeyRange& range) {
@@ -76,12 +76,12 @@ void transact(Call& call, const etcd::TxnRequest& txn, Done<etcd::Stepped> done,
     call.parts().backend.step(
         etcd::command_of(etcd::Step::Txn, effect, etcd::encode(txn),
                          Bytes::copy(is_only_own ? call.user().shown_name() : "")),
-        std::move(done), patience);
+        std::move(done), timeout_kind);
 }
 
-// Like Call::then(), with the codes that errors have in these services.
+// Like EtcdCall::then(), with the codes that errors have in these services.
 template <typename Action>
-Done<etcd::Stepped> then_in_recipe(Call& call, Action action) {
+Done<etcd::Stepped> then_in_recipe(EtcdCall& call, Action action) {
     return [then = call.then<etcd::Stepped>(std::move(action))](
                Answered<etcd::Stepped> stepped) mutable {
         if (!stepped) stepped.error() = as_in_recipes(std::move(stepped.error()));
@@ -89,7 +89,7 @@ Done<etcd::Stepped> then_in_recipe(Call& call, Action action) {
     };
 }
 
-void answer_with_revision(Call& call, const etcd::Stepped& stepped) {
+void answer_with_revision(EtcdCall& call, const etcd::Stepped& stepped) {
     call.answer(stepped.revision, {});
 }
 
@@ -98,7 +98,7 @@ class Candidate final : public Waiter {
 public:
     enum class Kind : uint8_t { Lock, Campaign };
 
-    Candidate(Call& owner, Kind kind, etcd::LeaderKey own)
+    Candidate(EtcdCall& owner, Kind kind, etcd::LeaderKey own)
         : Waiter(owner, candidates_of(own.name)),
           kind_(kind),
           own_(std::move(own)),
@@ -134,7 +134,7 @@ public:
                 put_revision_ = put->revision;
                 look(0);
             },
-            Backend::Patience::Lasting);
+            Backend::TimeoutKind::Lasting);
     }
 
 private:
@@ -169,7 +169,7 @@ private:
     void claim() {
         const etcd::PutRequest put{.key = own_.key, .ignore_value = true, .ignore_lease = true};
         transact(call(), while_candidate(own_, put_op(put)),
-                 then_in_recipe(call(), [this](Call&, const etcd::Stepped& stepped) {
+                 then_in_recipe(call(), [this](EtcdCall&, const etcd::Stepped& stepped) {
                      has_succeeded(stepped) ? win(stepped.revision) : lose();
                  }));
     }
@@ -191,7 +191,7 @@ private:
     edge::Timer timeout_;       // of the put
 };
 
-void stand(Call& call, Candidate::Kind kind, const etcd::CampaignRequest& request) {
+void stand(EtcdCall& call, Candidate::Kind kind, const etcd::CampaignRequest& request) {
     const Bytes key = key_of_candidate(request.name, request.lease);
     // A candidate that is withdrawn deletes its key.
     if (!may(call.user(), etcd::Use::Delete, etcd::KeyRange::of(key)) ||
@@ -208,7 +208,7 @@ void stand(Call& call, Candidate::Kind kind, const etcd::CampaignRequest& reques
                                  .user = Bytes::copy(call.user().shown_name())};
     call.parts().backend.step(
         etcd::Step::Grant, etcd::Effect::Grows, etcd::encode(order),
-        then_in_recipe(call, [kind, request](Call& same, const etcd::Stepped& stepped) {
+        then_in_recipe(call, [kind, request](EtcdCall& same, const etcd::Stepped& stepped) {
             const auto granted = etcd::decode<etcd::LeaseResponse>(stepped.message);
             if (!granted) return same.fail({Code::Internal, granted.error().context});
             stand(same, kind, {request.name, granted->id, request.value});
@@ -246,7 +246,7 @@ private:
 };
 
 // Returns nothing after it has failed the call.
-std::optional<etcd::KeyRange> readable_election(Call& call, const Bytes& bytes) {
+std::optional<etcd::KeyRange> readable_election(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::LeaderRequest>(call, bytes);
     if (!request) return std::nullopt;
     etcd::KeyRange candidates = candidates_of(request->name);
@@ -257,12 +257,12 @@ std::optional<etcd::KeyRange> readable_election(Call& call, const Bytes& bytes) 
 
 }  // namespace
 
-void serve_lock(Call& call, const Bytes& bytes) {
+void serve_lock(EtcdCall& call, const Bytes& bytes) {
     if (const auto request = read_request<etcd::LockRequest>(call, bytes))
         stand(call, Candidate::Kind::Lock, {request->name, request->lease});
 }
 
-void serve_unlock(Call& call, const Bytes& bytes) {
+void serve_unlock(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::UnlockRequest>(call, bytes);
     if (!request) return;
     etcd::TxnRequest txn;
@@ -270,12 +270,12 @@ void serve_unlock(Call& call, const Bytes& bytes) {
     transact(call, txn, then_in_recipe(call, answer_with_revision));
 }
 
-void serve_campaign(Call& call, const Bytes& bytes) {
+void serve_campaign(EtcdCall& call, const Bytes& bytes) {
     if (const auto request = read_request<etcd::CampaignRequest>(call, bytes))
         stand(call, Candidate::Kind::Campaign, *request);
 }
 
-void serve_proclaim(Call& call, const Bytes& bytes) {
+void serve_proclaim(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::ProclaimRequest>(call, bytes);
     if (!request) return;
     if (!request->leader) return call.fail(etcd::kLeaderKeyMissing.status());
@@ -285,13 +285,13 @@ void serve_proclaim(Call& call, const Bytes& bytes) {
                                .lease = leader.lease,
                                .ignore_lease = leader.lease == 0};
     transact(call, while_candidate(leader, put_op(put)),
-             then_in_recipe(call, [](Call& same, const etcd::Stepped& stepped) {
+             then_in_recipe(call, [](EtcdCall& same, const etcd::Stepped& stepped) {
                  has_succeeded(stepped) ? answer_with_revision(same, stepped)
                                         : same.fail(etcd::kNotElected.status());
              }));
 }
 
-void serve_resign(Call& call, const Bytes& bytes) {
+void serve_resign(EtcdCall& call, const Bytes& bytes) {
     const auto request = read_request<etcd::ResignRequest>(call, bytes);
     if (!request) return;
     if (!request->leader) return call.fail(etcd::kLeaderKeyMissing.status());
@@ -299,12 +299,12 @@ void serve_resign(Call& call, const Bytes& bytes) {
              then_in_recipe(call, answer_with_revision));
 }
 
-void serve_leader(Call& call, const Bytes& bytes) {
+void serve_leader(EtcdCall& call, const Bytes& bytes) {
     const auto candidates = readable_election(call, bytes);
     if (!candidates) return;
     call.parts().backend.step(
         etcd::Step::Range, etcd::Effect::Reads, etcd::encode(first_of(*candidates)),
-        then_in_recipe(call, [](Call& same, const etcd::Stepped& found) {
+        then_in_recipe(call, [](EtcdCall& same, const etcd::Stepped& found) {
             const auto leader = leader_in(found);
             if (!leader) return same.fail(etcd::kNoneElected.status());
             if (!same.may_send(found.message.size())) return same.repeat();
@@ -312,7 +312,7 @@ void serve_leader(Call& call, const Bytes& bytes) {
         }));
 }
 
-void serve_observe(Call& call, const Bytes& bytes) {
+void serve_observe(EtcdCall& call, const Bytes& bytes) {
     const auto candidates = readable_election(call, bytes);
     if (!candidates) return;
     auto observer = std::make_unique<Observer>(call, *candidates);

@@ -30,7 +30,7 @@ etcd::RangeRequest first_of(const etcd::KeyRange& candidates) {
             .sort_target = etcd::RangeRequest::Target::Create};
 }
 
-Waiter::Waiter(Call& call, etcd::KeyRange candidates)
+Waiter::Waiter(EtcdCall& call, etcd::KeyRange candidates)
     : call_(call),
       parts_(call.parts()),
       candidates_(std::move(candidates)),

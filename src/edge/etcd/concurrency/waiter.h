@@ -19,7 +19,7 @@ etcd::RangeRequest first_of(const etcd::KeyRange& candidates);
 
 class Waiter : private Watcher {
 public:
-    Waiter(Call& call, etcd::KeyRange candidates);
+    Waiter(EtcdCall& call, etcd::KeyRange candidates);
     ~Waiter() override;
 
     // Fails the call if its user may no longer read the candidates.
@@ -36,8 +36,8 @@ protected:
     enum class For : uint8_t { Deletion, AnyChange };
     void await(const etcd::KeyRange& keys, For what, int64_t seen);
 
-    Call& call() const { return call_; }
-    Parts& parts() const { return parts_; }
+    EtcdCall& call() const { return call_; }
+    EtcdParts& parts() const { return parts_; }
     const etcd::KeyRange& candidates() const { return candidates_; }
 
 private:
@@ -49,8 +49,8 @@ private:
     void look_after(Duration delay, int64_t revision);
     void stop_watching();
 
-    Call& call_;
-    Parts& parts_;
+    EtcdCall& call_;
+    EtcdParts& parts_;
     const etcd::KeyRange candidates_;
     std::list<Watch> watches_;
     std::optional<int64_t> held_back_;  // the revision to look at when the client reads again

@@ -8,11 +8,11 @@
 
 namespace asterias::edge_collector {
 
-class Chore {
+class CollectorTask {
 public:
-    explicit Chore(edge::Context& gateway);
-    Chore(const Chore&) = delete;
-    virtual ~Chore() = default;
+    explicit CollectorTask(edge::Context& gateway);
+    CollectorTask(const CollectorTask&) = delete;
+    virtual ~CollectorTask() = default;
 
     void wake();
 
@@ -20,7 +20,7 @@ protected:
     enum class Next : uint8_t { Rest, GoOn, Pause };
     virtual file::ReadChores question() const { return {}; }
     // Does the work of one round. Must lead to exactly one call of end_round().
-    virtual void work(file::Chores chores) = 0;
+    virtual void work(file::PendingWork pending_work) = 0;
     void end_round(Next next);
     // `replied` does not run if this object is destroyed first.
     void send(kv::Command command, edge::Files::Replied replied);
@@ -32,7 +32,7 @@ private:
 
     bool is_woken_ = false, is_busy_ = false;
     edge::Timer timer_;
-    edge::Anchor<Chore> anchor_{*this};
+    edge::Anchor<CollectorTask> anchor_{*this};
 };
 
 }  // namespace asterias::edge_collector

@@ -20,10 +20,10 @@ file::EventTarget target_of_outbox(const std::string& outbox) {
 
 file::Event event_in(const Bytes& message) { return members::decode<file::Event>(message).value(); }
 
-void add_queue_puts(kv::Command& all, const file::Chores& chores) {
-    const bool has_events = file::target_in(chores.outbox.queue).has_value();
-    const Bytes queue = Bytes::copy(target_of_outbox(chores.outbox.queue).name);
-    for (const Bytes& message : chores.messages) {
+void add_queue_puts(kv::Command& all, const file::PendingWork& pending_work) {
+    const bool has_events = file::target_in(pending_work.outbox.queue).has_value();
+    const Bytes queue = Bytes::copy(target_of_outbox(pending_work.outbox.queue).name);
+    for (const Bytes& message : pending_work.messages) {
         const Bytes body = has_events ? Bytes::copy(file::json_of(event_in(message))) : message;
         const api::QueuePut put{.queue = queue, .body = body, .content_type = "application/json"};
         all.batch.push_back(queue::command_of(queue::Call::Put, resp::values_of(put)));
@@ -31,10 +31,10 @@ void add_queue_puts(kv::Command& all, const file::Chores& chores) {
 }
 
 // A record has the time of its delivery, because a topic may refuse or delete old records.
-void add_topic_appends(kv::Command& all, const file::Chores& chores, const topic::Topic& topic,
-                       int64_t now_ms) {
+void add_topic_appends(kv::Command& all, const file::PendingWork& pending_work,
+                       const topic::Topic& topic, int64_t now_ms) {
     std::map<int32_t, std::vector<records::Record>> of_partition;
-    for (const Bytes& message : chores.messages) {
+    for (const Bytes& message : pending_work.messages) {
         const file::Event event = event_in(message);
         const Bytes key = Bytes::copy(event.path.bucket + "/" + event.path.key);
         of_partition[topic_commands::partition_of_key(key.view(), topic.partitions)].push_back(
@@ -60,7 +60,7 @@ std::optional<file::Failure> failure_of_transaction(const kv::Reply& reply) {
 }  // namespace
 
 Courier::Courier(edge::Context& gateway)
-    : Chore(gateway),
+    : CollectorTask(gateway),
       arrivals_(
           gateway.registry.counter("asterias_file_arrivals_total",
                                    "Messages about new files that this node has put into queues.")),
@@ -70,7 +70,7 @@ Courier::Courier(edge::Context& gateway)
 
 std::vector<admin::Finding> Courier::findings() const {
     std::vector<admin::Finding> all;
-    for (const auto& [outbox, trouble] : troubles_) {
+    for (const auto& [outbox, trouble] : outbox_failures_) {
         const auto target = file::target_in(outbox);
         if (!target || !trouble.streak.has_lasted(gateway_.now())) continue;
         all.push_back(
@@ -87,21 +87,21 @@ std::vector<admin::Finding> Courier::findings() const {
 
 file::ReadChores Courier::question() const {
     file::ReadChores asked{after_queue_};
-    for (const auto& [outbox, trouble] : troubles_)
+    for (const auto& [outbox, trouble] : outbox_failures_)
         if (trouble.retry_at > gateway_.now()) asked.skipped.push_back(outbox);
     return asked;
 }
 
-void Courier::work(file::Chores chores) {
-    after_queue_ = chores.outbox.queue;
-    if (chores.messages.empty()) return end_pass(chores.totals);
-    if (const auto known = troubles_.find(after_queue_); known != troubles_.end()) {
+void Courier::work(file::PendingWork pending_work) {
+    after_queue_ = pending_work.outbox.queue;
+    if (pending_work.messages.empty()) return end_pass(pending_work.totals);
+    if (const auto known = outbox_failures_.find(after_queue_); known != outbox_failures_.end()) {
         const bool is_due = known->second.retry_at <= gateway_.now();
         const bool is_reachable = known->second.is_reachable;
         if (is_due && !is_reachable) probe(after_queue_);
         if (!is_due || !is_reachable) return end_round(Next::GoOn);
     }
-    reach(after_queue_, [this, own = std::move(chores)](Reached reached) mutable {
+    reach(after_queue_, [this, own = std::move(pending_work)](Reached reached) mutable {
         if (reached) return deliver(std::move(own), std::move(*reached));
         add_failure(own.outbox.queue, reached.error(), false);
         end_round(Next::GoOn);
@@ -110,7 +110,7 @@ void Courier::work(file::Chores chores) {
 
 // An outbox that was due for the whole pass, and was not tried, has been emptied by another node.
 void Courier::end_pass(const file::Totals& totals) {
-    std::erase_if(troubles_, [&](const auto& entry) {
+    std::erase_if(outbox_failures_, [&](const auto& entry) {
         return totals.arrivals == 0 || entry.second.retry_at < pass_began_;
     });
     pass_began_ = gateway_.now();
@@ -136,50 +136,51 @@ void Courier::reach(const std::string& outbox, std::move_only_function<void(Reac
 }
 
 void Courier::probe(const std::string& outbox) {
-    troubles_.at(outbox).retry_at = gateway_.now() + kProbePatience;
+    outbox_failures_.at(outbox).retry_at = gateway_.now() + kProbePatience;
     reach(outbox, [this, outbox](const Reached& reached) {
-        const auto known = troubles_.find(outbox);
-        if (known == troubles_.end()) return;
+        const auto known = outbox_failures_.find(outbox);
+        if (known == outbox_failures_.end()) return;
         if (!reached) return add_failure(outbox, reached.error(), false);
         known->second.is_reachable = true;
         known->second.retry_at = gateway_.now();
     });
 }
 
-void Courier::deliver(file::Chores chores, edge::Files::TopicPtr topic) {
+void Courier::deliver(file::PendingWork pending_work, edge::Files::TopicPtr topic) {
     // A command would recreate @files if an operator has dropped it meanwhile.
     if (!gateway_.about.feed->leader_of(kv::Facet::Files)) return end_round(Next::Rest);
     kv::Command all{.op = kv::Op::Batch};
     all.batch.push_back(
-        file::command_of(file::TakeArrivals{chores.outbox, chores.messages.size()}));
+        file::command_of(file::TakeArrivals{pending_work.outbox, pending_work.messages.size()}));
     if (topic)
-        add_topic_appends(all, chores, *topic, gateway_.shard.clock().wall().millis());
+        add_topic_appends(all, pending_work, *topic, gateway_.shard.clock().wall().millis());
     else
-        add_queue_puts(all, chores);
-    send(std::move(all), [this, topic, own = std::move(chores)](const kv::Reply& reply) mutable {
-        const std::string& outbox = own.outbox.queue;
-        const auto failure = failure_of_transaction(reply);
-        if (!failure) {
-            (file::target_in(outbox) ? events_ : arrivals_).add(own.messages.size());
-            troubles_.erase(outbox);
-            has_moved_ = true;
-            return end_round(Next::GoOn);
-        }
-        const bool has_answered =
-            failure->why != file::Refusal::Unavailable && failure->why != file::Refusal::Unknown;
-        if (has_answered && own.messages.size() > 1) {
-            // Retry with fewer messages, for which the target may still have room.
-            own.messages.resize((own.messages.size() + 7) / 8);
-            return deliver(std::move(own), topic);
-        }
-        add_failure(outbox, *failure, has_answered);
-        end_round(Next::GoOn);
-    });
+        add_queue_puts(all, pending_work);
+    send(std::move(all),
+         [this, topic, own = std::move(pending_work)](const kv::Reply& reply) mutable {
+             const std::string& outbox = own.outbox.queue;
+             const auto failure = failure_of_transaction(reply);
+             if (!failure) {
+                 (file::target_in(outbox) ? events_ : arrivals_).add(own.messages.size());
+                 outbox_failures_.erase(outbox);
+                 has_moved_ = true;
+                 return end_round(Next::GoOn);
+             }
+             const bool has_answered = failure->why != file::Refusal::Unavailable &&
+                                       failure->why != file::Refusal::Unknown;
+             if (has_answered && own.messages.size() > 1) {
+                 // Retry with fewer messages, for which the target may still have room.
+                 own.messages.resize((own.messages.size() + 7) / 8);
+                 return deliver(std::move(own), topic);
+             }
+             add_failure(outbox, *failure, has_answered);
+             end_round(Next::GoOn);
+         });
 }
 
 void Courier::add_failure(const std::string& outbox, const file::Failure& failure,
                           bool is_reachable) {
-    Trouble& trouble = troubles_[outbox];
+    OutboxFailures& trouble = outbox_failures_[outbox];
     trouble.retry_at = gateway_.now() + trouble.streak.add_failure(gateway_.now());
     trouble.is_reachable = is_reachable;
     trouble.error = failure.text;

@@ -14,7 +14,7 @@
 
 namespace asterias::edge_collector {
 
-class Courier final : public Chore {
+class Courier final : public CollectorTask {
 public:
     explicit Courier(edge::Context& gateway);
 
@@ -22,8 +22,8 @@ public:
     std::vector<admin::Finding> findings() const;
 
 private:
-    using Reached = file::Outcome<edge::Files::TopicPtr>;
-    struct Trouble {
+    using Reached = file::FileOutcome<edge::Files::TopicPtr>;
+    struct OutboxFailures {
         edge::FailureStreak streak;
         Instant retry_at{};
         bool is_reachable = false;
@@ -31,17 +31,17 @@ private:
     };
 
     file::ReadChores question() const override;
-    void work(file::Chores chores) override;
+    void work(file::PendingWork pending_work) override;
     void end_pass(const file::Totals& totals);
     void reach(const std::string& outbox, std::move_only_function<void(Reached)> then);
     void probe(const std::string& outbox);
-    void deliver(file::Chores chores, edge::Files::TopicPtr topic);
+    void deliver(file::PendingWork pending_work, edge::Files::TopicPtr topic);
     void add_failure(const std::string& outbox, const file::Failure& failure, bool is_reachable);
 
     std::string after_queue_;
     bool has_moved_ = false;  // a message has moved during this pass over the outboxes
     Instant pass_began_{};
-    std::map<std::string, Trouble> troubles_;  // by outbox
+    std::map<std::string, OutboxFailures> outbox_failures_;  // by outbox
     Counter &arrivals_, &events_;
     edge::Anchor<Courier> courier_anchor_{*this};
 };

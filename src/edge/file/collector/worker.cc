@@ -15,21 +15,21 @@ namespace {
 static_assert(file::kGarbagePage <= chunk::kDroppedMax);
 
 // Deletes the chunks of the oldest garbage blobs in their groups, then forgets the emptied blobs.
-class Sweep final : public Chore {
+class Sweep final : public CollectorTask {
 public:
     explicit Sweep(edge::Context& gateway)
-        : Chore(gateway),
+        : CollectorTask(gateway),
           collected_(gateway.registry.counter(
               "asterias_file_collected_blobs_total",
               "Files, parts and abandoned uploads whose chunks this node has deleted.")) {}
 
 private:
     // Returns for each group the indexes of the blobs that may have chunks there.
-    static std::map<size_t, std::vector<size_t>> by_group(const file::Chores& chores) {
+    static std::map<size_t, std::vector<size_t>> by_group(const file::PendingWork& pending_work) {
         std::map<size_t, std::vector<size_t>> places;
-        for (size_t i = 0; i < chores.garbage.size(); ++i) {
-            const auto [blob, bytes] = chores.garbage[i].extent;
-            const size_t groups = chores.striping.groups_of(blob);
+        for (size_t i = 0; i < pending_work.garbage.size(); ++i) {
+            const auto [blob, bytes] = pending_work.garbage[i].extent;
+            const size_t groups = pending_work.striping.groups_of(blob);
             const size_t used = bytes == 0 ? groups : std::min(chunk::chunks_in(bytes), groups);
             for (uint64_t index = 0; index < used; ++index)
                 places[chunk::group_number({blob, index, groups})].push_back(i);
@@ -37,15 +37,15 @@ private:
         return places;
     }
 
-    void work(file::Chores chores) override {
-        if (chores.garbage.empty()) return end_round(Next::Rest);
-        const auto groups = by_group(chores);
-        garbage_ = std::move(chores.garbage);
+    void work(file::PendingWork pending_work) override {
+        if (pending_work.garbage.empty()) return end_round(Next::Rest);
+        const auto groups = by_group(pending_work);
+        garbage_ = std::move(pending_work.garbage);
         is_left_.assign(garbage_.size(), false);
         has_failed_ = false;
         owed_ = groups.size();
         for (const auto& [group, places] : groups) {
-            chunk::Drop drop{.horizon = chores.horizon};
+            chunk::Drop drop{.horizon = pending_work.horizon};
             for (const size_t i : places)
                 drop.blobs.push_back(garbage_[i].extent.blob);
             send(chunk::drop(group, drop),
@@ -79,10 +79,10 @@ private:
 };
 
 // Sets the pace at which the store applies lifecycle rules: one step a round.
-class Expirer final : public Chore {
+class Expirer final : public CollectorTask {
 public:
     explicit Expirer(edge::Context& gateway)
-        : Chore(gateway),
+        : CollectorTask(gateway),
           expired_(gateway.registry.counter(
               "asterias_file_expired_total",
               "Files, versions, delete markers and unfinished uploads that lifecycle rules have "
@@ -95,14 +95,15 @@ private:
     // Each deleted file with chunks has a lease in the leader's memory for some seconds.
     static constexpr uint64_t kRetiredPaced = 20'000;
 
-    void work(file::Chores chores) override {
-        if (!chores.lifecycle_wait_ms || !gateway_.about.feed->leader_of(kv::Facet::Files))
+    void work(file::PendingWork pending_work) override {
+        if (!pending_work.lifecycle_wait_ms || !gateway_.about.feed->leader_of(kv::Facet::Files))
             return end_round(Next::Rest);
-        if (const auto wait = milliseconds(*chores.lifecycle_wait_ms); wait > milliseconds(0)) {
+        if (const auto wait = milliseconds(*pending_work.lifecycle_wait_ms);
+            wait > milliseconds(0)) {
             alarm_.start(std::min<Duration>(wait, kLongestWait), [this] { wake(); });
             return end_round(Next::Rest);
         }
-        const Next next = chores.totals.retired < kRetiredPaced ? Next::GoOn : Next::Pause;
+        const Next next = pending_work.totals.retired < kRetiredPaced ? Next::GoOn : Next::Pause;
         send(file::command_of(file::ApplyLifecycle()), [this, next](const kv::Reply& reply) {
             const auto applied = file::read<file::Count>(reply);
             if (applied) expired_.add(applied->count);
@@ -114,17 +115,17 @@ private:
     edge::Timer alarm_;
 };
 
-class Collector final : public edge::BellWorker {
+class Collector final : public edge::NotifiedWorker {
 public:
     explicit Collector(edge::Gateway& gateway)
-        : BellWorker(gateway, kv::Facet::Files, file::kChoresBell) {}
+        : NotifiedWorker(gateway, kv::Facet::Files, file::kCollectorNotification) {}
 
     std::vector<admin::Finding> findings() const override {
         return has_keyspace() && leads() ? courier_.findings() : std::vector<admin::Finding>();
     }
 
 private:
-    void on_bell() override {
+    void on_notification() override {
         sweep_.wake();
         courier_.wake();
         expirer_.wake();

@@ -36,7 +36,8 @@ port::Task<std::vector<Broker>> Brokers::list(bool is_urgent) {
     const bool is_old = age > (is_urgent ? kUrgentFreshTime : kFreshTime);
     if (options_.find_brokers && is_old) ask();
     const Instant deadline = began + (age > kStaleTime ? kAnswerTime : kBriefTime);
-    for (Wait wait(bells_); is_asking_ && is_old && !wait.has_ended() && gateway_.now() < deadline;)
+    for (Wait wait(notifications_);
+         is_asking_ && is_old && !wait.has_ended() && gateway_.now() < deadline;)
         co_await wait.until(gateway_.now() + kAnswerLook);
 
     std::vector<Broker> all{{own_id(), own_address}};

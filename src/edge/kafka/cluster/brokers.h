@@ -15,8 +15,8 @@ struct Broker {
 class Brokers {
 public:
     // The references outlive it.
-    Brokers(edge::Gateway& gateway, const Options& options, Bells& bells)
-        : gateway_(gateway), options_(options), bells_(bells) {}
+    Brokers(edge::Gateway& gateway, const Options& options, KafkaNotifications& kafka_notifications)
+        : gateway_(gateway), options_(options), notifications_(kafka_notifications) {}
 
     // Ascending, and never without this node. It waits briefly for a new survey if the last one is
     // old, or if that `is_urgent`.
@@ -42,7 +42,7 @@ private:
 
     edge::Gateway& gateway_;
     const Options& options_;
-    Bells& bells_;
+    KafkaNotifications& notifications_;
     Survey survey_;
     const std::map<NodeId, port::Address>& known_ = survey_.addresses;
     std::map<NodeId, Instant> missed_since_;

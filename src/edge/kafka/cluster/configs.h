@@ -25,8 +25,8 @@ Result<std::string> edited_value(const SettingEdit& edit, topic::SettingType typ
 ShownSettings settings_of(const topic::Topic& topic);
 
 // The rest is defined in defaults.cc. These two use the defaults that were last read.
-bool creates_topics(Parts& parts);
-int32_t default_partitions(Parts& parts);
+bool creates_topics(KafkaParts& parts);
+int32_t default_partitions(KafkaParts& parts);
 // `broker` is a node number, or empty for the defaults of all brokers. The references must outlive
 // the tasks.
 port::Task<Fault> describe_broker(Exchange& exchange, std::string broker, ShownSettings& shown);
@@ -34,6 +34,6 @@ port::Task<Fault> configure_broker(Exchange& exchange, std::string broker,
                                    std::vector<SettingEdit> edits, bool only_validates);
 
 // Returns the numbers of all nodes of the cluster.
-std::vector<int32_t> broker_ids(const Parts& parts);
+std::vector<int32_t> broker_ids(const KafkaParts& parts);
 
 }  // namespace asterias::edge_kafka

@@ -133,14 +133,14 @@ struct BrokerChange {
     }
 };
 
-Fault check_broker_name(const Parts& parts, const std::string& broker) {
+Fault check_broker_name(const KafkaParts& parts, const std::string& broker) {
     const auto is_named = [&broker](int32_t id) { return std::to_string(id) == broker; };
     if (broker.empty() || std::ranges::any_of(broker_ids(parts), is_named)) return {};
     return {Code::InvalidRequest, "the name of a broker is the number of a node, or empty for all"};
 }
 
 // `parts` must outlive the task.
-port::Task<Result<>> read_defaults(Parts& parts, Duration timeout) {
+port::Task<Result<>> read_defaults(KafkaParts& parts, Duration timeout) {
     return ask_topics<void>(
         parts, [](auto& topics, auto done) { topics.read_defaults(std::move(done)); }, timeout);
 }
@@ -149,7 +149,7 @@ port::Task<Result<>> read_defaults(Parts& parts, Duration timeout) {
 port::Task<> await_spreading(Exchange& exchange) {
     const Instant deadline = exchange.now() + kSpreadingWait;
     Wait wait = exchange.new_wait();
-    wait.listen(kv::Facet::Topics, Bytes::literal(topic::kListBell));
+    wait.listen(kv::Facet::Topics, Bytes::literal(topic::kListNotification));
     do {
         const Result<> read = co_await read_defaults(exchange.parts, deadline - exchange.now());
         if (!read || !edge::topics_of(exchange.parts.gateway).defaults().is_spreading) co_return;
@@ -157,7 +157,7 @@ port::Task<> await_spreading(Exchange& exchange) {
 }
 
 // Adds the settings that tools ask for, and that no request can change.
-void add_facts(ShownSettings& shown, Parts& parts, const std::string& broker) {
+void add_facts(ShownSettings& shown, KafkaParts& parts, const std::string& broker) {
     const auto add = [&shown](const std::string& name, SettingType type, std::string value) {
         shown.push_back(shown_setting(name, type, "", {{name, std::move(value), kFromNode}}));
         shown.back().is_read_only = true;
@@ -189,19 +189,19 @@ void add_facts(ShownSettings& shown, Parts& parts, const std::string& broker) {
 
 }  // namespace
 
-bool creates_topics(Parts& parts) {
+bool creates_topics(KafkaParts& parts) {
     return edge::topics_of(parts.gateway)
         .defaults()
         .creates_topics.value_or(parts.options.create_topics == "yes");
 }
 
-int32_t default_partitions(Parts& parts) {
+int32_t default_partitions(KafkaParts& parts) {
     return edge::topics_of(parts.gateway)
         .defaults()
         .partitions.value_or(static_cast<int32_t>(parts.options.default_partitions));
 }
 
-std::vector<int32_t> broker_ids(const Parts& parts) {
+std::vector<int32_t> broker_ids(const KafkaParts& parts) {
     if (!parts.gateway.about.layout) return {parts.brokers.own_id()};
     std::vector<int32_t> ids;
     for (const auto& node : parts.gateway.about.layout().nodes)
@@ -211,7 +211,7 @@ std::vector<int32_t> broker_ids(const Parts& parts) {
 
 // As in Kafka, the defaults of all brokers are shown only if they were set.
 port::Task<Fault> describe_broker(Exchange& exchange, std::string broker, ShownSettings& shown) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     if (Fault fault = check_broker_name(parts, broker)) co_return fault;
     const Result<> read = co_await read_defaults(parts, exchange.timeout);
     if (!read) co_return fault_of(read.error(), Code::InvalidRequest);
@@ -242,7 +242,7 @@ port::Task<Fault> describe_broker(Exchange& exchange, std::string broker, ShownS
 
 port::Task<Fault> configure_broker(Exchange& exchange, std::string broker,
                                    std::vector<SettingEdit> edits, bool only_validates) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     if (!exchange.permits(Action::AlterClusterSettings))
         co_return Fault{Code::ClusterAuthorizationFailed};
     if (Fault fault = check_broker_name(parts, broker)) co_return fault;

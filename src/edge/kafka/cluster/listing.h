@@ -11,12 +11,12 @@ namespace asterias::edge_kafka {
 
 // Runs `call(topics, callback)` and awaits the callback's result. `parts` must outlive the task.
 template <typename T, typename Call>
-port::Task<Result<T>> ask_topics(Parts& parts, Call call, Duration timeout = kRequestTimeMax) {
+port::Task<Result<T>> ask_topics(KafkaParts& parts, Call call, Duration timeout = kRequestTimeMax) {
     struct Asked {
         Wait wait;
         Result<T> result = fail(Errc::Timeout, "UNKNOWN no answer came within the timeout");
         edge::Anchor<Asked> anchor{*this};
-    } asked{Wait(parts.bells)};
+    } asked{Wait(parts.kafka_notifications)};
     if (!asked.wait.has_ended())
         call(edge::topics_of(parts.gateway), [weak = asked.anchor.weak()](Result<T> result) {
             if (!weak.get()) return;

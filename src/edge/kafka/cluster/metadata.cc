@@ -122,7 +122,7 @@ std::vector<edge::TopicPtr> topics_in(const std::vector<Described>& all) {
 
 template <typename Partition>
 Partition partition_of(Placement& placement, const topic::Topic& topic, int32_t index) {
-    const Placement::Place& place = placement.of(topic, index);
+    const Placement::PartitionPlacement& place = placement.of(topic, index);
     return {.index = index,
             .leader = place.leader,
             .leader_epoch = kLeaderEpoch,
@@ -154,7 +154,7 @@ kafka::metadata::Topic metadata_of(Exchange& exchange, Placement& placement, con
 
 port::Task<kafka::metadata::Response> serve_metadata(Exchange& exchange,
                                                      kafka::metadata::Request request) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     std::vector<Described> all;
     if (!request.topics || (request.topics->empty() && exchange.version == 0)) {
         all = co_await describe_all(exchange);
@@ -232,7 +232,7 @@ port::Task<kafka::describe_cluster::Response> serve_describe_cluster(
             .code = request.endpoint_kind == kControllerEndpoint ? Code::MismatchedEndpointType
                                                                  : Code::UnsupportedEndpointType,
             .message = "this is the port of a broker, and Asterias has no controllers"};
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     const Placement placement = co_await Placement::of(parts, {});
     Response response{.cluster_id = parts.gateway.about.cluster,
                       .controller = placement.controller()};

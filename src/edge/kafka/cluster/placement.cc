@@ -2,7 +2,7 @@
 
 namespace asterias::edge_kafka {
 
-port::Task<Placement> Placement::of(Parts& parts, std::vector<edge::TopicPtr> topics) {
+port::Task<Placement> Placement::of(KafkaParts& parts, std::vector<edge::TopicPtr> topics) {
     const auto is_surveyed = [&parts](const edge::TopicPtr& topic) {
         return std::ranges::all_of(topic->groups(), [&parts](const auto& group) {
             return parts.brokers.survey().groups.contains(group.first);
@@ -12,10 +12,10 @@ port::Task<Placement> Placement::of(Parts& parts, std::vector<edge::TopicPtr> to
     co_return Placement(parts, co_await parts.brokers.list(is_urgent));
 }
 
-const Placement::Place& Placement::of(const topic::Topic& topic, int32_t index) {
+const Placement::PartitionPlacement& Placement::of(const topic::Topic& topic, int32_t index) {
     const kv::Facet group = topic.group_of(index);
     const auto [known, is_new] = places_.try_emplace(group);
-    Place& place = known->second;
+    PartitionPlacement& place = known->second;
     if (!is_new) return place;
     place.leader = Brokers::serving(brokers, edge::topics_of(parts_.gateway).leader_of(group)).id;
     const auto& groups = parts_.brokers.survey().groups;

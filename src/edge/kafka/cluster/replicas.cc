@@ -37,7 +37,7 @@ port::Task<Result<Selection>> select_partitions(
 // The exchange must outlive the task.
 port::Task<Result<std::vector<kafka::describe_log_dirs::Topic>>> weigh_own_partitions(
     Exchange& exchange, Selection selection) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     Placement placement = co_await Placement::of(parts, selection.topics);
     topic::Look look;
     for (size_t i = 0; i < selection.topics.size(); ++i)

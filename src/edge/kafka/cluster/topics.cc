@@ -13,7 +13,7 @@ namespace {
 Fault named_twice() { return {Code::InvalidRequest, "the request names this topic twice"}; }
 
 // The cluster decides how many copies there are. As in Kafka, it refuses more than it has nodes.
-Fault check_copies(const Parts& parts, int16_t copies) {
+Fault check_copies(const KafkaParts& parts, int16_t copies) {
     if (copies == -1 || copies == 1) return {};
     const size_t nodes = broker_ids(parts).size();
     if (copies > 0 && std::cmp_less_equal(copies, nodes)) return {};
@@ -22,7 +22,7 @@ Fault check_copies(const Parts& parts, int16_t copies) {
 }
 
 // The balancer places the replicas, so assigned ones are a hint. They are checked as in Kafka.
-Fault check_assignments(const Parts& parts, const auto& assignments) {
+Fault check_assignments(const KafkaParts& parts, const auto& assignments) {
     const std::vector<int32_t> nodes = broker_ids(parts);
     for (const auto& one : assignments) {
         const auto known = std::ranges::count_if(
@@ -36,7 +36,7 @@ Fault check_assignments(const Parts& parts, const auto& assignments) {
     return {};
 }
 
-Fault check_replicas(const Parts& parts, const kafka::create_topics::AskedTopic& wanted) {
+Fault check_replicas(const KafkaParts& parts, const kafka::create_topics::AskedTopic& wanted) {
     if (wanted.assignments.empty()) return check_copies(parts, wanted.replication_factor);
     if (wanted.partitions != -1 || wanted.replication_factor != -1)
         return {Code::InvalidRequest,
@@ -50,7 +50,7 @@ Fault check_replicas(const Parts& parts, const kafka::create_topics::AskedTopic&
 }
 
 TopicChange creation_of(Exchange& exchange, const kafka::create_topics::AskedTopic& wanted) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     if (Fault fault = check_change(exchange, Action::CreateTopic, wanted.name)) return {fault};
     if (Fault fault = check_replicas(parts, wanted)) return {fault};
     topic::Topic topic{.name = wanted.name, .partitions = wanted.partitions};

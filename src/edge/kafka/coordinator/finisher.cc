@@ -110,10 +110,12 @@ public:
     void start() override {
         if (!gateway_.about.feed) return;
         using Kind = feed::Filter::Kind;
-        subscribe(kv::Facet::Consumers, {Kind::Key, Bytes::literal(consumer::kDecidedBell)});
+        subscribe(kv::Facet::Consumers,
+                  {Kind::Key, Bytes::literal(consumer::kDecidedNotification)});
         // A subscription sends nothing until its keyspace exists.
         for (size_t group = 0; group < kv::kBulkGroupsMax; ++group)
-            subscribe(topic::log_group(group), {Kind::Prefix, Bytes::literal(topic::kSilenceBell)});
+            subscribe(topic::log_group(group),
+                      {Kind::Prefix, Bytes::literal(topic::kSilenceNotification)});
     }
 
     // Reports an open transaction that cannot end because the keyspace @consumers is missing.
@@ -133,7 +135,7 @@ public:
     }
 
     port::Task<> close() override {
-        bells_.clear();
+        notifications_.clear();
         store_.stop();
         co_await scope_.close();
     }
@@ -145,13 +147,14 @@ private:
     };
 
     void subscribe(kv::Facet facet, const feed::Filter& filter) {
-        bells_.emplace_back(*gateway_.about.feed, feed::Selection{.filter = filter, .facet = facet},
-                            static_cast<feed::Listener&>(*this));
+        notifications_.emplace_back(*gateway_.about.feed,
+                                    feed::Selection{.filter = filter, .facet = facet},
+                                    static_cast<feed::Listener&>(*this));
     }
     kv::Facet facet_of(KeyspaceId part) const {
-        for (const feed::Subscription& bell : bells_)
-            if (!bell.parts().empty() && bell.parts().front().id == part)
-                return bell.selection().facet;
+        for (const feed::Subscription& notification_key : notifications_)
+            if (!notification_key.parts().empty() && notification_key.parts().front().id == part)
+                return notification_key.selection().facet;
         return kv::Facet::None;
     }
     bool has_coordinator() const {
@@ -161,8 +164,8 @@ private:
     // Notifications repeat until the work is done, so a missed one only causes a delay.
     void on_event(KeyspaceId part, const feed::Event& event) override {
         if (!event.names_key()) return;
-        if (event.key.view().starts_with(topic::kSilenceBell))
-            return on_silence(facet_of(part), event.key.suffix(topic::kSilenceBell.size()));
+        if (event.key.view().starts_with(topic::kSilenceNotification))
+            return on_silence(facet_of(part), event.key.suffix(topic::kSilenceNotification.size()));
         is_called_ = true;
         if (!std::exchange(is_finishing_, true)) scope_.spawn("kafka.finisher", finish_all());
     }
@@ -204,7 +207,7 @@ private:
 
     edge::Gateway& gateway_;
     Store store_;
-    std::list<feed::Subscription> bells_;
+    std::list<feed::Subscription> notifications_;
     std::set<Bytes> silences_;  // notifications about silent transactions, under examination
     std::optional<Stranded> stranded_;
     bool is_called_ = false, is_finishing_ = false;

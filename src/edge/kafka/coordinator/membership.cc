@@ -8,12 +8,12 @@ namespace {
 constexpr int8_t kKeyOfGroup = 0, kKeyOfTransaction = 1;
 constexpr Duration kAskAgain = milliseconds(100);
 
-// Waits for the bell of a group, and renews the session of a member that cannot send heartbeats.
+// Waits for a group's notification, and renews the session of a member that cannot send heartbeats.
 class MemberWait {
 public:
     MemberWait(Exchange& exchange, std::string_view group)
         : exchange_(exchange), wait_(exchange.new_wait()), answered_(exchange.now()) {
-        wait_.listen(kv::Facet::Consumers, Bytes::copy(consumer::bell_of(group)));
+        wait_.listen(kv::Facet::Consumers, Bytes::copy(consumer::notification_key_of(group)));
     }
 
     // Asks until the answer is no longer to wait. It outlasts a change of leader, because a client

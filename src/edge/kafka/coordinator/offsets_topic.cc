@@ -6,7 +6,7 @@
 namespace asterias::edge_kafka {
 namespace {
 
-static_assert(consumer::kLogBell.substr(1) == topic::kOffsetsTopic);
+static_assert(consumer::kLogNotification.substr(1) == topic::kOffsetsTopic);
 
 // These are the last versions without flexible encoding, which all monitors can read.
 constexpr int16_t kOffsetKeyVersion = 1, kGroupKeyVersion = 2, kValueVersion = 3;

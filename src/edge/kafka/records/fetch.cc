@@ -14,7 +14,7 @@ namespace asterias::edge_kafka {
 // fetches, so the next fetch reads only the groups with new records, and idle groups stay quiet.
 struct Resting {
     explicit Resting(Exchange& exchange)
-        : wait(exchange.parts.bells, exchange.line->id, exchange.line->is_gone),
+        : wait(exchange.parts.kafka_notifications, exchange.line->id, exchange.line->is_gone),
           read_at(exchange.now()) {}
 
     Wait wait;
@@ -67,7 +67,7 @@ void take_fetched(const Share& share, const kv::Reply& reply) {
 // Sends one read per Share (partitions of one group) in parallel. References outlive the task.
 port::Task<> read_round(Exchange& exchange, const FetchTerms& terms,
                         std::span<const Share* const> shares) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     while (parts.store.is_busy())
         co_await port::sleep(parts.gateway.shard, kBudgetLook);
     const size_t bytes_max =
@@ -152,7 +152,7 @@ port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, W
         due.push_back(&share);
         for (std::string_view last; const Slot* slot : share.slots)
             if (std::exchange(last, slot->topic) != slot->topic)
-                wait.listen(share.group, Bytes::copy(topic::bell_of(slot->topic)));
+                wait.listen(share.group, Bytes::copy(topic::notification_key_of(slot->topic)));
     }
     while (std::exchange(is_resumed, false) || !due.empty()) {
         if (!due.empty()) co_await read_shares(exchange, terms, std::exchange(due, {}));

@@ -21,7 +21,7 @@ public:
     void end_fetch(kafka::fetch::Response& response);
 
     // `parts` must outlive the session.
-    FetchSession(Parts& parts, int32_t id) : parts_(parts), id_(id) {}
+    FetchSession(KafkaParts& parts, int32_t id) : parts_(parts), id_(id) {}
     FetchSession(const FetchSession&) = delete;
     ~FetchSession() { parts_.session_partitions -= size_; }
 
@@ -38,7 +38,7 @@ private:
     void take(const kafka::fetch::Request& request);
     std::vector<kafka::fetch::AskedTopic> all_topics() const;
 
-    Parts& parts_;
+    KafkaParts& parts_;
     const int32_t id_;
     int32_t next_epoch_ = 0;
     bool has_ids_ = false;

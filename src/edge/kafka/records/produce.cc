@@ -45,7 +45,7 @@ size_t check_batch(Exchange& exchange, const std::optional<std::string>& transac
 // The references must outlive the task.
 port::Task<> check_batches(Exchange& exchange, const std::optional<std::string>& transaction,
                            Slots& slots) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     size_t checked = 0;
     for (Slot& slot : slots.all) {
         if (!slot.fault && checked > kCheckedBytesMax)
@@ -94,7 +94,7 @@ void note_failures(Exchange& exchange, const Slots& slots) {
 
 // All requests enter the groups in the same order, so no two wait for each other. The references
 // must outlive the task.
-port::Task<> enter(Parts& parts, const std::vector<Share>& shares,
+port::Task<> enter(KafkaParts& parts, const std::vector<Share>& shares,
                    std::list<Intake::Ticket>& tickets) {
     std::map<kv::Facet, size_t> bytes_by_group;
     for (const Share& share : shares)
@@ -108,7 +108,7 @@ port::Task<> enter(Parts& parts, const std::vector<Share>& shares,
 
 // The references must outlive the task.
 port::Task<> append_batches(Exchange& exchange, std::vector<Share> shares, bool may_overtake) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     Appends::Request request{exchange.timeout, may_overtake, port::Signal(parts.gateway.shard)};
     for (const Share& share : shares)
         parts.appends.send(share, request);
@@ -142,7 +142,7 @@ port::Task<> settle_gaps(Exchange& exchange, Slots& slots) {
             slot.fault = {Code::NotLeaderOrFollower, "an earlier batch has to be sent again first"};
 }
 
-void count_batches(Parts& parts, const Slots& slots) {
+void count_batches(KafkaParts& parts, const Slots& slots) {
     Metrics& metrics = parts.metrics;
     for (const Slot& slot : slots.all) {
         if (slot.fault) {

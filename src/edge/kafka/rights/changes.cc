@@ -13,7 +13,7 @@ Fault check_users_access(Exchange& exchange, Action action) {
 }
 
 port::Task<Fault> edit_users(Exchange& exchange, std::vector<users::Edit> edits) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     const Line& line = *exchange.line;
     const rights::Subject without_acls{exchange.subject().rules};
     users::Change change{.edits = std::move(edits),
@@ -21,7 +21,7 @@ port::Task<Fault> edit_users(Exchange& exchange, std::vector<users::Edit> edits)
     // The wait ends early if the door closes, so the callback may outlive this task.
     const auto outcome = std::make_shared<Result<size_t>>(
         fail(Errc::Timeout, "this node is stopping; the change may or may not take effect"));
-    Wait wait(parts.bells);
+    Wait wait(parts.kafka_notifications);
     const edge::Anchor<Wait> anchor(wait);
     parts.gateway.options.guard->change(
         parts.gateway.shard, parts.logins.actor(*line.user, line.peer), std::move(change),

@@ -19,13 +19,14 @@ struct WantedCredential {
     Bytes salted_password{};
 };
 
-std::map<unsigned, uint32_t> credentials_of(const Parts& parts, const std::string& name) {
+std::map<unsigned, uint32_t> credentials_of(const KafkaParts& parts, const std::string& name) {
     const edge::AccountPtr account = parts.logins.directory()->find(name);
     return account ? users::scram_iterations_of(account->user) : std::map<unsigned, uint32_t>();
 }
 
 // Appends the rules that store or delete the credential.
-Fault add_credential_rules(const Parts& parts, const WantedCredential& wanted, users::Edit& edit) {
+Fault add_credential_rules(const KafkaParts& parts, const WantedCredential& wanted,
+                           users::Edit& edit) {
     if (wanted.mechanism != 1 && wanted.mechanism != 2)
         return {Code::UnsupportedSaslMechanism, "the mechanism is unknown"};
     const unsigned bits = kBitsOfMechanism * wanted.mechanism;

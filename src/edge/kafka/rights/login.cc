@@ -22,7 +22,7 @@ std::unexpected<std::string> login_failure(std::string_view why) {
     return std::unexpected("Authentication failed: " + std::string(why));
 }
 
-std::optional<std::string> seat(Parts& parts, Line& line, edge::User user) {
+std::optional<std::string> seat(KafkaParts& parts, Line& line, edge::User user) {
     if (!parts.logins.take_seat(line.seat, user, line.peer))
         return "this user has no connection left (connections-max)";
     line.user = std::move(user);
@@ -36,7 +36,7 @@ port::Task<SaslStep> conclude_login(Exchange& exchange, std::optional<edge::User
     Line& line = *exchange.line;
     if (!user) {
         // The end of the client's output must not shorten this wait.
-        Wait wait(exchange.parts.bells);
+        Wait wait(exchange.parts.kafka_notifications);
         co_await wait.until(exchange.now() + edge::wait_after_wrong_password(1));
         co_return login_failure("wrong user or password");
     }
@@ -51,7 +51,7 @@ port::Task<SaslStep> conclude_login(Exchange& exchange, std::optional<edge::User
 
 // The exchange outlives the task.
 port::Task<SaslStep> log_in_with_plain(Exchange& exchange, std::string token) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     Line& line = *exchange.line;
     const size_t first = token.find('\0'), second = token.find('\0', first + 1);
     if (second == std::string::npos)
@@ -100,7 +100,7 @@ SaslStep begin_scram(Exchange& exchange, std::string_view token) {
 
 // The exchange outlives the task.
 port::Task<SaslStep> finish_scram(Exchange& exchange, std::string token) {
-    Parts& parts = exchange.parts;
+    KafkaParts& parts = exchange.parts;
     Line& line = *exchange.line;
     const auto dialogue = std::move(line.scram);
     const auto claim = dialogue->read_claim(token);
@@ -133,7 +133,7 @@ int64_t session_ms_of(const edge::User& user, WallTime now) {
 
 }  // namespace
 
-std::optional<std::string> admit_without_password(Parts& parts, Line& line) {
+std::optional<std::string> admit_without_password(KafkaParts& parts, Line& line) {
     if (auto user = parts.logins.without_password(line.peer))
         return seat(parts, line, std::move(*user));
     return "it has not logged in; use SASL with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN";

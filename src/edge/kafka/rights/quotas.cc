@@ -45,7 +45,7 @@ std::shared_ptr<edge::Meter> meter_for(const edge::Directory& known, const std::
     return nullptr;
 }
 
-Allowance allowance_for(Parts& parts, const Line& line, std::string client) {
+Allowance allowance_for(KafkaParts& parts, const Line& line, std::string client) {
     const edge::DirectoryPtr known = parts.logins.directory();
     const Instant now = parts.gateway.now();
     auto produced = meter_for(*known, line.user->name, client, false, now);
@@ -136,7 +136,7 @@ Result<users::QuotaEdit> quota_edit_of(const kafka::alter_client_quotas::AskedEn
 
 }  // namespace
 
-bool follow_quotas(Parts& parts, Line& line) {
+bool follow_quotas(KafkaParts& parts, Line& line) {
     const edge::DirectoryPtr known = parts.logins.directory();
     const std::shared_ptr<Allowance> before = std::exchange(line.allowance, nullptr);
     if (known && !known->table().quotas.empty())

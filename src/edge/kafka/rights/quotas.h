@@ -10,7 +10,7 @@ namespace asterias::edge_kafka {
 
 // Sets Line::allowance, after a login and after each change of the users. Returns true if this has
 // ended a pause. Requires: the line has a user.
-bool follow_quotas(Parts& parts, Line& line);
+bool follow_quotas(KafkaParts& parts, Line& line);
 
 // These replace the usual handlers while the line has an allowance.
 port::Task<kafka::produce::Response> produce_within_quota(Exchange&, kafka::produce::Request);

@@ -26,7 +26,7 @@ class Crossing final : private Inlet::Owner, private port::ConnectionHandler {
 public:
     // The references outlive the crossing. It updates `stored.state` and `was_refused`.
     struct Plan {
-        Parts& parts;
+        MqttParts& parts;
         BridgeMetrics& metrics;
         port::Scope& scope;
         mqtt::StoredBridge& stored;

@@ -65,7 +65,7 @@ private:
     edge::Anchor<Pipe> anchor_{*this};
 };
 
-Inlet::Inlet(Parts& parts, Owner& owner, const mqtt::StoredBridge& stored) {
+Inlet::Inlet(MqttParts& parts, Owner& owner, const mqtt::StoredBridge& stored) {
     auto pipe = std::make_unique<Pipe>(parts.gateway.shard, owner);
     pipe_ = pipe.get();
     connection_.emplace(parts, std::move(pipe), [] {});

@@ -27,7 +27,7 @@ public:
     };
 
     // Resumes the session of the bridge. The first packet for the owner is the CONNACK.
-    Inlet(Parts& parts, Owner& owner, const mqtt::StoredBridge& stored);
+    Inlet(MqttParts& parts, Owner& owner, const mqtt::StoredBridge& stored);
 
     // No stored message is delivered before this call, and at most `in_flight_max` at a time after.
     void open(uint16_t in_flight_max);

@@ -29,10 +29,10 @@ constexpr Duration kFirstBridgePause = milliseconds(250), kLongestBridgePause = 
 
 // What the runners of a node share.
 struct Bridging {
-    explicit Bridging(edge::Gateway& gateway) : parts(gateway), errands(gateway) {}
+    explicit Bridging(edge::Gateway& gateway) : parts(gateway), command_stream(gateway) {}
 
-    Parts parts;
-    Errands errands;
+    MqttParts parts;
+    CommandStream command_stream;
 };
 
 // Keeps one bridge connected, and its state in the store.
@@ -115,8 +115,8 @@ private:
                                         {.name = stored_.bridge.name},
                                         stored_.serial,
                                         stored_.state};
-        bridging_.errands.run(command_of(mqtt::Call::ChangeBridge, change),
-                              [](const kv::Reply&) {});
+        bridging_.command_stream.run(command_of(mqtt::Call::ChangeBridge, change),
+                                     [](const kv::Reply&) {});
     }
 
     Bridging& bridging_;
@@ -133,10 +133,10 @@ private:
     edge::Timer again_{gateway_.shard};
 };
 
-class BridgeWorker final : public edge::BellWorker {
+class BridgeWorker final : public edge::NotifiedWorker {
 public:
     explicit BridgeWorker(edge::Gateway& gateway)
-        : BellWorker(gateway, kv::Facet::Mqtt, mqtt::kBridgesBell) {}
+        : NotifiedWorker(gateway, kv::Facet::Mqtt, mqtt::kBridgesNotification) {}
 
     port::Task<> close() override {
         is_closed_ = true;
@@ -147,7 +147,7 @@ public:
     }
 
 private:
-    void on_bell() override {
+    void on_notification() override {
         if (is_closed_) return;
         is_stale_ = true;
         soon_.start(Duration(), [this] { look(); });
@@ -180,14 +180,14 @@ private:
     void stop_all() {
         is_stale_ = true;
         runners_.clear();
-        errands_.reset();
+        command_stream_.reset();
         reads_ = 0;
     }
 
     void read(kv::Command command, void (BridgeWorker::*then)(const kv::Reply&)) {
-        if (!errands_) errands_.emplace(gateway_);
+        if (!command_stream_) command_stream_.emplace(gateway_);
         ++reads_;
-        errands_->run(std::move(command), [this, then](const kv::Reply& reply) {
+        command_stream_->run(std::move(command), [this, then](const kv::Reply& reply) {
             --reads_;
             if (reply.kind != kv::Reply::Kind::Bulk) return void(is_stale_ = true);
             (this->*then)(reply);
@@ -225,7 +225,7 @@ private:
     port::Scope scope_{gateway_.shard};
     std::optional<Bridging> bridging_;
     std::map<std::string, Runner> runners_;
-    std::optional<Errands> errands_;
+    std::optional<CommandStream> command_stream_;
     size_t reads_ = 0;
     Instant read_at_{};
     bool is_stale_ = true, is_closed_ = false;

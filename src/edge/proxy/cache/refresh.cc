@@ -7,7 +7,7 @@ namespace {
 
 class Refresh final : public Guest, private Receiver {
 public:
-    Refresh(Parts& parts, uint64_t id, std::unique_ptr<Reuse> reuse)
+    Refresh(ProxyParts& parts, uint64_t id, std::unique_ptr<Reuse> reuse)
         : parts_(parts), id_(id), reuse_(std::move(reuse)), exchange_(parts, *this) {
         ++parts_.refreshes;
     }
@@ -45,7 +45,7 @@ private:
         finish();
     }
 
-    Parts& parts_;
+    ProxyParts& parts_;
     const uint64_t id_;
     const std::unique_ptr<Reuse> reuse_;
     Exchange exchange_;
@@ -53,7 +53,7 @@ private:
 
 }  // namespace
 
-void start_refresh(Parts& parts, std::unique_ptr<Reuse> reuse, Exchange::Plan plan) {
+void start_refresh(ProxyParts& parts, std::unique_ptr<Reuse> reuse, Exchange::Plan plan) {
     if (parts.refreshes >= kRefreshesMax) return;
     const uint64_t id = ++parts.last_guest;
     auto made = std::make_unique<Refresh>(parts, id, std::move(reuse));

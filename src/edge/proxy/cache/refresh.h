@@ -9,6 +9,6 @@ namespace asterias::edge_proxy {
 
 // `reuse` is from Reuse::hand_over(), and `plan` is that of the client's request. The work outlives
 // that request. If too many are running, a later request starts it again.
-void start_refresh(Parts& parts, std::unique_ptr<Reuse> reuse, Exchange::Plan plan);
+void start_refresh(ProxyParts& parts, std::unique_ptr<Reuse> reuse, Exchange::Plan plan);
 
 }  // namespace asterias::edge_proxy

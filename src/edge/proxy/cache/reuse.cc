@@ -53,7 +53,7 @@ std::string with_accept_encoding(std::string_view vary) {
 
 }  // namespace
 
-Reuse::Reuse(Parts& parts, Subject subject, const http::Message& request)
+Reuse::Reuse(ProxyParts& parts, Subject subject, const http::Message& request)
     : parts_(parts),
       subject_(std::move(subject)),
       sent_(view_of_sent(subject_.head)),

@@ -24,7 +24,7 @@ public:
     };
 
     // `request` is that of the client, with its credentials.
-    Reuse(Parts& parts, Subject subject, const http::Message& request);
+    Reuse(ProxyParts& parts, Subject subject, const http::Message& request);
     Reuse(const Reuse&) = delete;
     ~Reuse() { stop(); }
 
@@ -63,7 +63,7 @@ private:
     void give_up();
     void finish(Cache::Ending ending);
 
-    Parts& parts_;
+    ProxyParts& parts_;
     const Subject subject_;
     http::Message sent_;  // views into subject_.head
     const caching::Wish wish_;

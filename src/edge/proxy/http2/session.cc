@@ -2,7 +2,7 @@
 
 namespace asterias::edge_proxy {
 
-Http2Session::Http2Session(Parts& parts, uint64_t guest, port::Connection& socket,
+Http2Session::Http2Session(ProxyParts& parts, uint64_t guest, port::Connection& socket,
                            const Listener& listener)
     : Multiplexer(parts.shard, http2::Endpoint::Role::Server),
       parts_(parts),

@@ -13,7 +13,8 @@ namespace asterias::edge_proxy {
 class Http2Session final : public Multiplexer {
 public:
     // Requires: the first line of the preface and the empty line after it have been consumed.
-    Http2Session(Parts& parts, uint64_t guest, port::Connection& socket, const Listener& listener);
+    Http2Session(ProxyParts& parts, uint64_t guest, port::Connection& socket,
+                 const Listener& listener);
 
     // These three are those of Guest.
     bool is_idle() const { return is_attached() && streams_.empty() && socket_.unsent() == 0; }
@@ -31,7 +32,7 @@ private:
     void on_time();
     void end();
 
-    Parts& parts_;
+    ProxyParts& parts_;
     const uint64_t guest_;
     port::Connection& socket_;
     Passage::Client client_;

@@ -4,7 +4,7 @@
 
 namespace asterias::edge_proxy {
 
-ClientStream::ClientStream(Parts& parts, Multiplexer& session, http2::StreamId id,
+ClientStream::ClientStream(ProxyParts& parts, Multiplexer& session, http2::StreamId id,
                            Passage::Client client)
     : parts_(parts), session_(session), id_(id), passage_(parts, *this, std::move(client)) {}
 

@@ -9,7 +9,8 @@ namespace asterias::edge_proxy {
 
 class ClientStream final : private Outlet {
 public:
-    ClientStream(Parts& parts, Multiplexer& session, http2::StreamId id, Passage::Client client);
+    ClientStream(ProxyParts& parts, Multiplexer& session, http2::StreamId id,
+                 Passage::Client client);
     ClientStream(const ClientStream&) = delete;
 
     void on_event(const http2::Event& event);
@@ -36,7 +37,7 @@ private:
     void end_tunnel_output() override {}  // HTTP/2 has no Upgrade
     void read_on() override;
 
-    Parts& parts_;
+    ProxyParts& parts_;
     Multiplexer& session_;
     const http2::StreamId id_;
     std::string held_;  // the part of the body for which the exchange has no room yet

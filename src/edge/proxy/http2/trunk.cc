@@ -14,7 +14,7 @@ Error unused() { return {Errc::Closed, "the connection is not needed"}; }
 
 }  // namespace
 
-Trunk::Trunk(Parts& parts, Link::Place place, size_t expected)
+Trunk::Trunk(ProxyParts& parts, Link::PoolAddress place, size_t expected)
     : Multiplexer(parts.shard, http2::Endpoint::Role::Client),
       parts_(parts),
       place_(std::move(place)),
@@ -30,7 +30,7 @@ void Trunk::connect(TargetPtr target, std::string preamble) {
 }
 
 // `parts` must outlive the task, which runs in its scope.
-port::Task<> Trunk::dial(Parts& parts, edge::Weak<Trunk> self, TargetPtr target,
+port::Task<> Trunk::dial(ProxyParts& parts, edge::Weak<Trunk> self, TargetPtr target,
                          port::Address address, std::string preamble) {
     const route::Policy& policy = target->policy;
     auto made = co_await connect_to(parts, policy, address, preamble, true);
@@ -132,7 +132,7 @@ Trunk* Trunks::find(std::string_view host, uint16_t port, std::string_view trust
     return nullptr;
 }
 
-Trunk& Trunks::add(const Link::Place& place) {
+Trunk& Trunks::add(const Link::PoolAddress& place) {
     const auto other = trunks_.find(place);
     const size_t expected = other == trunks_.end() ? kUsualStreams : other->second->expected_;
     return *trunks_.emplace(place, std::make_unique<Trunk>(parts_, place, expected))->second;

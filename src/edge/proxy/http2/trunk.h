@@ -12,7 +12,7 @@
 
 namespace asterias::edge_proxy {
 
-struct Parts;
+struct ProxyParts;
 
 // The callbacks may call the trunk.
 class TrunkUser {
@@ -32,7 +32,7 @@ protected:
 class Trunk final : public Multiplexer {
 public:
     // `expected` is the number of users that may wait until the instance has named its limit.
-    Trunk(Parts& parts, Link::Place place, size_t expected);
+    Trunk(ProxyParts& parts, Link::PoolAddress place, size_t expected);
 
     // `preamble` is a header of the PROXY protocol, or empty. May call the users before it returns.
     void connect(TargetPtr target, std::string preamble);
@@ -44,7 +44,7 @@ public:
 
 private:
     friend class Trunks;
-    static port::Task<> dial(Parts& parts, edge::Weak<Trunk> self, TargetPtr target,
+    static port::Task<> dial(ProxyParts& parts, edge::Weak<Trunk> self, TargetPtr target,
                              port::Address address, std::string preamble);
     bool has_room() const;
     bool is_idle() const { return users_.empty() && waiting_.empty(); }
@@ -56,8 +56,8 @@ private:
     void on_event(const http2::Event& event) override;
     void on_flushed() override;
 
-    Parts& parts_;
-    const Link::Place place_;
+    ProxyParts& parts_;
+    const Link::PoolAddress place_;
     size_t expected_;
     std::unique_ptr<port::Connection> socket_;
     std::deque<TrunkUser*> waiting_;
@@ -74,12 +74,12 @@ private:
 
 class Trunks {
 public:
-    explicit Trunks(Parts& parts) : parts_(parts) {}
+    explicit Trunks(ProxyParts& parts) : parts_(parts) {}
 
     // Returns a trunk with room for another user, or null.
     Trunk* find(std::string_view host, uint16_t port, std::string_view trust) const;
     // The caller joins the new trunk, and then connects it.
-    Trunk& add(const Link::Place& place);
+    Trunk& add(const Link::PoolAddress& place);
     // Closes an idle trunk. Returns false if there is none.
     bool close_one();
     // Closes the trunks that have been idle for too long. Returns true if any remain.
@@ -90,8 +90,8 @@ private:
     friend class Trunk;
     void retire(const Trunk& trunk);
 
-    Parts& parts_;
-    std::multimap<Link::Place, std::unique_ptr<Trunk>, Link::ByPlace> trunks_;
+    ProxyParts& parts_;
+    std::multimap<Link::PoolAddress, std::unique_ptr<Trunk>, Link::ByPlace> trunks_;
     std::vector<std::unique_ptr<Trunk>> retired_;
     edge::Anchor<Trunks> anchor_{*this};
 };

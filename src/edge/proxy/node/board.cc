@@ -131,7 +131,7 @@ std::vector<admin::Finding> Board::findings(NodeId self, const names::View& view
     for (const auto& service : services()) {
         const std::string& name = service->name;
         named = {name};
-        const Service::Troubles seen = service->troubles(now);
+        const Service::FailureSummary seen = service->troubles(now);
         const bool is_gone =
             view.read([&](const names::Copy& copy) { return !copy.directory.service(name); });
         const std::string cause = " The last failure was at the instance " + seen.last_error + ".";

@@ -42,7 +42,7 @@ void Service::show_breaker(bool is_open) {
 }
 
 void Service::update(const route::Policy& policy, std::optional<balance::Held> held,
-                     const std::vector<balance::Place>& places, std::string_view why_none) {
+                     const std::vector<balance::MemberAddress>& places, std::string_view why_none) {
     const std::lock_guard lock(mutex_);
     policy_ = policy;
     why_none_ = why_none;
@@ -100,7 +100,7 @@ bool Service::retry(Admission& call, const Failure& failure, Instant now) {
     if (failure.needs_fresh && !balancer_.has_fresh(call.tried, now)) return false;
     balance::MemberPtr next = balancer_.choose(policy_.balance, call.number, call.tried, now);
     // An attempt that could not connect put no load on the service, so its retry costs no budget.
-    const bool is_free = failure.outcome == Outcome::Unreachable;
+    const bool is_free = failure.outcome == AttemptOutcome::Unreachable;
     const bool is_hopeless =
         is_free && !failure.may_pass && std::ranges::find(call.tried, next) != call.tried.end();
     if (!next || is_hopeless || (!is_free && !call.budget->take(now, policy_.retry_percent)))
@@ -119,7 +119,7 @@ void Service::judge(Admission& call, bool has_failed, Instant now) {
     (has_failed ? metrics_.failed : metrics_.answered).add();
     metrics_.duration.record_micros(static_cast<uint64_t>(taken / microseconds(1)));
     const std::lock_guard lock(mutex_);
-    if (!has_failed) balancer_.record(*call.member, Outcome::Fine, {}, now);
+    if (!has_failed) balancer_.record(*call.member, AttemptOutcome::Fine, {}, now);
     breaker_.record(now, call.ticket, has_failed, taken);
     show_breaker(!breaker_.is_closed());
     recent_.add(now, {1, has_failed});
@@ -138,7 +138,7 @@ void Service::end(Admission& call) {
 }
 
 json::Object Service::stats(Instant now) {
-    const Troubles seen = troubles(now);
+    const FailureSummary seen = troubles(now);
     const std::lock_guard lock(mutex_);
     const auto [calls, failures] = recent_.sums(now);
     const double covered = static_cast<double>(recent_.covered(now).count()) / 1e9;
@@ -163,11 +163,11 @@ json::Object Service::stats(Instant now) {
         .add("last_error", last_error_);
 }
 
-Service::Troubles Service::troubles(Instant now) const {
+Service::FailureSummary Service::troubles(Instant now) const {
     const std::lock_guard lock(mutex_);
-    Troubles found{.is_open = breaker_.state(now) == balance::Breaker::State::Open,
-                   .is_held = breaker_.is_held(),
-                   .last_error = last_error_};
+    FailureSummary found{.is_open = breaker_.state(now) == balance::Breaker::State::Open,
+                         .is_held = breaker_.is_held(),
+                         .last_error = last_error_};
     for (const balance::MemberPtr& member : balancer_.members())
         if (member->ejected_until > now) found.ejected.push_back(member->id);
     return found;

@@ -35,7 +35,7 @@ struct Admission {
 
 class Service {
 public:
-    using Outcome = balance::Balancer::Outcome;
+    using AttemptOutcome = balance::Balancer::AttemptOutcome;
 
     Service(std::string own_name, ServiceMetrics metrics)
         : name(std::move(own_name)), metrics_(metrics) {}
@@ -43,14 +43,14 @@ public:
 
     // `why_none` is a literal that says why there are no places.
     void update(const route::Policy& policy, std::optional<balance::Held> held,
-                const std::vector<balance::Place>& places, std::string_view why_none);
+                const std::vector<balance::MemberAddress>& places, std::string_view why_none);
 
     // Fills `call`, whose number and beginning are set. Without a refusal, end() has to follow.
     std::optional<Refusal> admit(Admission& call, std::string_view caller);
     // An attempt has failed, which counts against its member unless `outcome` is empty. If it
     // `may_retry` and the budget allows that, this chooses the next member and returns true.
     struct Failure {
-        std::optional<Outcome> outcome;
+        std::optional<AttemptOutcome> outcome;
         std::string_view why;
         bool may_retry = false;
         bool needs_fresh = false;  // a retry is worth it only with a member that is not ejected
@@ -63,12 +63,12 @@ public:
     void end(Admission& call);
 
     json::Object stats(Instant now);
-    struct Troubles {
+    struct FailureSummary {
         bool is_open = false, is_held = false;
         std::vector<std::string> ejected{};
         std::string last_error{};
     };
-    Troubles troubles(Instant now) const;
+    FailureSummary troubles(Instant now) const;
 
     const std::string name;
 

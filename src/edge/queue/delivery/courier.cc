@@ -122,7 +122,7 @@ resp::Request Courier::call_for(const api::QueueMessage& message, edge::Span& sp
     return call;
 }
 
-void Courier::prolong_later(Place held) {
+void Courier::prolong_later(HeldIterator held) {
     held->renewal.start(rule_.lease / 4, [this, held] {
         ask(api::QueueExtend{rule_.queue, held->receipt, rule_.lease});
         prolong_later(held);
@@ -130,7 +130,7 @@ void Courier::prolong_later(Place held) {
 }
 
 // The message stays in held_ until the queue has answered, which limits the commands in flight.
-void Courier::settle(Place held, const kv::Reply& response) {
+void Courier::settle(HeldIterator held, const kv::Reply& response) {
     held->renewal.cancel();
     if (response.items.empty())
         held->span.fail_with(response.text.view());

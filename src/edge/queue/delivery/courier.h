@@ -27,15 +27,15 @@ private:
         edge::Timer renewal;
         edge::Span span;  // of this attempt, until the queue has the verdict
     };
-    using Place = std::list<Held>::iterator;
+    using HeldIterator = std::list<Held>::iterator;
 
     bool has_service() const;
     void await_service();
     void take(const kv::Reply& messages);
     // Also begins the span of the attempt.
     resp::Request call_for(const api::QueueMessage& message, edge::Span& span) const;
-    void prolong_later(Place held);
-    void settle(Place held, const kv::Reply& response);
+    void prolong_later(HeldIterator held);
+    void settle(HeldIterator held, const kv::Reply& response);
     resp::Request verdict_on(const Bytes& receipt, const kv::Reply& response);
     resp::Request give_back_untried(const Bytes& receipt);
 

@@ -78,7 +78,7 @@ private:
     Movers start_movers(const std::string& name, const std::string& text) {
         const auto rule = route::read_delivery(name, json::parse_or_null(text));
         if (!rule) return {};
-        const Mover::Parts parts{gateway_, figures_, name, *rule, [this] { drop_ended(); }};
+        const Mover::MoverParts parts{gateway_, figures_, name, *rule, [this] { drop_ended(); }};
         Movers movers;
         movers.push_back(std::make_unique<Courier>(parts));
         if (rule->feed) movers.push_back(std::make_unique<FeedPump>(parts));

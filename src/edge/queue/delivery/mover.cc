@@ -25,7 +25,7 @@ Figures::Figures(Registry& registry)
           "asterias_delivery_gaps_total",
           "Times that the feed of a delivery could not continue from its cursor.")) {}
 
-Mover::Mover(Parts parts) : parts_(std::move(parts)), pause_timer_(parts_.gateway.shard) {}
+Mover::Mover(MoverParts parts) : parts_(std::move(parts)), pause_timer_(parts_.gateway.shard) {}
 
 Mover::~Mover() {
     if (give_up_) give_up_();

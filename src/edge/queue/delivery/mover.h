@@ -26,7 +26,7 @@ using edge::is_error;
 
 class Mover {
 public:
-    struct Parts {
+    struct MoverParts {
         edge::Gateway& gateway;
         Figures& figures;
         std::string name;  // the name of the delivery rule
@@ -34,7 +34,7 @@ public:
         std::function<void()> on_end;  // never called inside a method of the mover
     };
 
-    explicit Mover(Parts parts);
+    explicit Mover(MoverParts parts);
     virtual ~Mover();
 
     virtual void start() = 0;
@@ -62,7 +62,7 @@ protected:
     admin::Finding finding(admin::FindingCode code, const std::string& what,
                            std::string next) const;
 
-    const Parts parts_;
+    const MoverParts parts_;
     const route::Delivery& rule_ = parts_.rule;
 
 private:

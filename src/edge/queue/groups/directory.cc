@@ -19,7 +19,7 @@ size_t Inquiry::add(const queue::Question& question) {
     return at->second;
 }
 
-std::optional<queue::Place> Directory::cached(const Bytes& name) const {
+std::optional<queue::QueueLocation> Directory::cached(const Bytes& name) const {
     const auto found = cache_.find(name);
     return found == cache_.end() ? std::nullopt : std::optional(found->second);
 }
@@ -98,7 +98,7 @@ void Directory::answer(Asker& asker) {
     if (cache_.size() >= kCachedPlaces) cache_.clear();
     for (size_t i = 0; i < asker.routes.size(); ++i) {
         const Bytes& name = asker.inquiry.queue_names_[i];
-        const std::vector<queue::Place>& places = asker.routes[i].places;
+        const std::vector<queue::QueueLocation>& places = asker.routes[i].places;
         if (places.empty())
             cache_.erase(name);
         else if (!name.empty())
@@ -115,7 +115,8 @@ void Directory::create(const Bytes& name, Finished done) {
               });
 }
 
-void Directory::reconcile(std::span<const queue::Place> places, bool is_repeated, Finished done) {
+void Directory::reconcile(std::span<const queue::QueueLocation> places, bool is_repeated,
+                          Finished done) {
     std::set<Group> groups;
     std::set<uint64_t> ids;
     for (const auto& [group, id] : places) {

@@ -38,14 +38,14 @@ public:
     explicit Directory(edge::Context& gateway) : ferry(gateway), gateway_(gateway) {}
 
     // Returns where the queue was when it was last looked up.
-    std::optional<queue::Place> cached(const Bytes& name) const;
+    std::optional<queue::QueueLocation> cached(const Bytes& name) const;
     // Requires: the inquiry has a question.
     void look_up(Inquiry inquiry, Answered done);
     // Creates the queue, as QUEUE.PUT would, unless it exists.
     void create(const Bytes& name, Finished done);
     // Brings the owner and these groups to agree, after they have answered kElsewhere. If that has
     // happened repeatedly, the owner sends the definitions again.
-    void reconcile(std::span<const queue::Place> places, bool is_repeated, Finished done);
+    void reconcile(std::span<const queue::QueueLocation> places, bool is_repeated, Finished done);
 
     Ferry ferry;
 
@@ -65,7 +65,7 @@ private:
 
     edge::Context& gateway_;
     std::deque<Asker> waiting_;
-    std::map<Bytes, queue::Place> cache_;
+    std::map<Bytes, queue::QueueLocation> cache_;
     std::map<Group, uint64_t> defined_;  // each group has received the queues up to this id
     edge::Anchor<Directory> anchor_{*this};
 };

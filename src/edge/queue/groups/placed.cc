@@ -68,7 +68,7 @@ void Placed::place_on_queue(kv::Command& command, const queue::Route& route, siz
     const queue::Call call = call_of(command);
     if (call == queue::Call::Create && !is_batch_) command.number2 = queue::placed_among(groups);
     if (route.places.empty()) return;
-    const queue::Place place = route.places.front();
+    const queue::QueueLocation place = route.places.front();
     if (place.group != kOwner && changes_topology(command)) redefined.insert(place.group);
     if (call == queue::Call::Create) return;
     if (moves_messages(command)) senders.insert(place.group);
@@ -81,7 +81,7 @@ void Placed::place_on_queue(kv::Command& command, const queue::Route& route, siz
 void Placed::place_message(const kv::Command& command, const queue::Route& route,
                            std::vector<kv::Command>& pieces) {
     std::map<Group, queue::Targets> of_group;
-    for (const queue::Place& place : route.places) {
+    for (const queue::QueueLocation& place : route.places) {
         of_group[place.group].queues.push_back(place.queue);
         places.push_back(place);
     }
@@ -108,7 +108,8 @@ Result<kv::Command> Placed::place(const kv::Command& whole, std::span<const queu
         else
             pieces.push_back(command);
         if (answer && call != queue::Call::Publish) {
-            const queue::Place place = has_places ? routes[*answer].places[0] : queue::Place();
+            const queue::QueueLocation place =
+                has_places ? routes[*answer].places[0] : queue::QueueLocation();
             if (place.group != kOwner && deleted.contains(place.queue))
                 return fail(Errc::InvalidArgument, std::string(kUsedAfterDeletion));
             if (call == queue::Call::Delete) deleted.insert(place.queue);

@@ -35,7 +35,7 @@ public:
     size_t pieces_of(size_t reply) const { return pieces_.at(reply); }
 
     // place() sets these four.
-    std::vector<queue::Place> places;
+    std::vector<queue::QueueLocation> places;
     std::set<Group> redefined;  // the owner and these groups have to exchange their parcels
     std::set<Group> senders;    // the parcels of these groups have to reach their queues
     std::vector<std::pair<size_t, kv::Command>>

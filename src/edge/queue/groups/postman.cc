@@ -8,10 +8,10 @@ namespace {
 // The pause after an error, and between two deletions of parcels, which lock both groups briefly.
 constexpr Duration kPostmanPause = seconds(1);
 
-class Outbox final : public edge::BellWorker {
+class Outbox final : public edge::NotifiedWorker {
 public:
     Outbox(edge::Gateway& gateway, Group group)
-        : BellWorker(gateway, queue::facet_of(group), queue::kMailBell),
+        : NotifiedWorker(gateway, queue::facet_of(group), queue::kMailNotification),
           ferry_(directory_of(gateway).ferry),
           group_(group) {}
 
@@ -19,7 +19,7 @@ public:
         for (auto& [peer, state] : peers_)
             state.may_forget = true;
         // Without a stream, notifications are missed.
-        if (may_have_parcels_ || !is_subscribed()) on_bell();
+        if (may_have_parcels_ || !is_subscribed()) on_notification();
     }
 
 private:
@@ -27,7 +27,7 @@ private:
         bool is_carrying = false, was_rung = false, may_forget = false, is_forgetting = false;
     };
 
-    void on_bell() override {
+    void on_notification() override {
         may_have_parcels_ = was_rung_ = true;
         if (!is_looking_ && has_keyspace() && leads()) look();
     }
@@ -46,7 +46,7 @@ private:
         may_have_parcels_ = has_failed || was_rung_ || !mail.waiting.empty();
         for (const Group peer : mail.waiting)
             carry(peer);
-        if (was_rung_ && !has_failed) on_bell();
+        if (was_rung_ && !has_failed) on_notification();
     }
 
     // A command for a dropped keyspace would create it again.

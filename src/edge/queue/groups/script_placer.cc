@@ -97,7 +97,7 @@ private:
 
     edge::Weak<edge::Gateway> gateway_;
     std::shared_ptr<Routes> routes_ = std::make_shared<Routes>();
-    std::vector<queue::Place> places_;  // of the last pieces
+    std::vector<queue::QueueLocation> places_;  // of the last pieces
     size_t misses_ = 0;
 };
 

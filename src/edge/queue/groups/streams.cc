@@ -179,7 +179,7 @@ void Streams::count_answer(Id id) {
 // could follow that request in one of the queues that still exist.
 void Streams::end_wave(Id id) {
     Stream& stream = streams_.at(id);
-    std::vector<queue::Place> stale;
+    std::vector<queue::QueueLocation> stale;
     bool is_overtaken = false, is_repeated = false;
     for (size_t i = stream.wave; i-- > 0;) {
         Held& held = stream.held[i];

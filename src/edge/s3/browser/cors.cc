@@ -17,12 +17,12 @@ s3::CorsRules stored_cors_rules(std::string_view text) {
 }
 
 // Returns null for a bucket without rules.
-const s3::CorsRules* cors_rules_of(const Call& call) {
+const s3::CorsRules* cors_rules_of(const S3Call& call) {
     return call.settings.parsed(kCorsDocument, stored_cors_rules);
 }
 
 // Returns no fields if the page is not admitted.
-http::Pairs fields_for_page(const Call& call, const s3::CorsQuestion& question) {
+http::Pairs fields_for_page(const S3Call& call, const s3::CorsQuestion& question) {
     if (const s3::CorsRules* rules = cors_rules_of(call)) {
         const s3::CorsRule* rule = s3::cors_rule_for(*rules, question);
         return rule ? s3::cors_fields(*rule, question) : http::Pairs();
@@ -32,7 +32,7 @@ http::Pairs fields_for_page(const Call& call, const s3::CorsQuestion& question) 
 }
 
 // The call must outlive the task.
-Served store_cors(Call& call, std::string text, int status) {
+Served store_cors(S3Call& call, std::string text, int status) {
     const file::SetDocument change{call.request.name.bucket, {kCorsDocument, std::move(text)}};
     CO_TRY(checked(co_await call.files.ask(change)));
     co_return call.respond(status);
@@ -40,7 +40,7 @@ Served store_cors(Call& call, std::string text, int status) {
 
 }  // namespace
 
-Served answer_preflight(Call& call) {
+Served answer_preflight(S3Call& call) {
     const auto question = s3::cors_question_of(call.exchange.head());
     if (!question || !call.request.header("access-control-request-method"))
         co_return s3::fault(400, "BadRequest",
@@ -56,7 +56,7 @@ Served answer_preflight(Call& call) {
 }
 
 // A copy could read another bucket, and the other operations could open this one further.
-void invite_page(Call& call) {
+void invite_page(S3Call& call) {
     using enum s3::Operation;
     constexpr s3::Operation kInvited[] = {PutObject,  DeleteObject,   DeleteObjects, CreateUpload,
                                           UploadPart, CompleteUpload, AbortUpload};
@@ -68,14 +68,14 @@ void invite_page(Call& call) {
     if (operation && std::ranges::count(kInvited, *operation) > 0) call.exchange.trust_page();
 }
 
-void add_cors_fields(Call& call) {
+void add_cors_fields(S3Call& call) {
     const auto question = s3::cors_question_of(call.exchange.head());
     if (!question) return;
     for (auto& [name, value] : fields_for_page(call, *question))
         call.exchange.add_field(std::move(name), std::move(value));
 }
 
-Served get_bucket_cors(Call& call) {
+Served get_bucket_cors(S3Call& call) {
     CO_TRY(call.permit(Action::GetBucketCORS, call.path(), true));
     CO_TRY(call.expect_bucket());
     const std::string_view text = call.settings.text_of(kCorsDocument);
@@ -85,7 +85,7 @@ Served get_bucket_cors(Call& call) {
     co_return Checked<>();
 }
 
-Served put_bucket_cors(Call& call) {
+Served put_bucket_cors(S3Call& call) {
     CO_TRY(call.permit(Action::PutBucketCORS, call.path(), true));
     const std::string text = CO_TRY(co_await call.read_document());
     if (text.size() > s3::kCorsBytesMax)
@@ -96,7 +96,7 @@ Served put_bucket_cors(Call& call) {
     co_return co_await store_cors(call, s3::cors_document(rules), 200);
 }
 
-Served delete_bucket_cors(Call& call) {
+Served delete_bucket_cors(S3Call& call) {
     CO_TRY(call.permit(Action::PutBucketCORS, call.path(), true));
     CO_TRY(call.expect_bucket());
     // Without rules there is nothing to store, so this also works before an upgrade is finalized.

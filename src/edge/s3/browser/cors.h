@@ -13,13 +13,13 @@
 namespace asterias::edge_s3 {
 
 // A preflight has no signature, so it needs no login. The call must outlive the task.
-Served answer_preflight(Call& call);
+Served answer_preflight(S3Call& call);
 
 // These two require the bucket's current settings if the request has the header Origin.
 
 // Lifts the server's guard against pages if point 3 applies. Call it before the login.
-void invite_page(Call& call);
+void invite_page(S3Call& call);
 // Adds the CORS headers to the response, whatever its status will be. Call it after the login.
-void add_cors_fields(Call& call);
+void add_cors_fields(S3Call& call);
 
 }  // namespace asterias::edge_s3

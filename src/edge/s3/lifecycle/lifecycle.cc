@@ -21,7 +21,7 @@ file::Lifecycle shown_lifecycle(std::string_view text) {
 }
 
 // Returns null for a bucket without rules.
-const file::Lifecycle* lifecycle_for(const Call& call) {
+const file::Lifecycle* lifecycle_for(const S3Call& call) {
     return call.settings.parsed(kLifecycleDocument, shown_lifecycle);
 }
 
@@ -36,7 +36,7 @@ Checked<std::string> transition_size_of(const s3::Request& request) {
 }
 
 // The references must outlive the task.
-Served check_purging_rules(Call& call, const file::Lifecycle& lifecycle) {
+Served check_purging_rules(S3Call& call, const file::Lifecycle& lifecycle) {
     const auto purges = [](const auto& rule) { return rule.purges || rule.marker_days > 0; };
     if (std::ranges::none_of(lifecycle.rules, purges)) co_return Checked<>();
     const file::FindBucket question{call.request.name.bucket};
@@ -48,7 +48,7 @@ Served check_purging_rules(Call& call, const file::Lifecycle& lifecycle) {
 }
 
 // The call must outlive the task.
-Served store_lifecycle(Call& call, std::string text) {
+Served store_lifecycle(S3Call& call, std::string text) {
     const file::SetDocument change{call.request.name.bucket, {kLifecycleDocument, std::move(text)}};
     CO_TRY(checked(co_await call.files.ask(change)));
     co_return Checked<>();
@@ -56,7 +56,7 @@ Served store_lifecycle(Call& call, std::string text) {
 
 }  // namespace
 
-void announce_expiration(Call& call, const file::Entry& entry, const file::Tags& tags) {
+void announce_expiration(S3Call& call, const file::Entry& entry, const file::Tags& tags) {
     const file::Lifecycle* lifecycle = lifecycle_for(call);
     if (!lifecycle) return;
     const auto [at_ms, rule] =
@@ -67,7 +67,7 @@ void announce_expiration(Call& call, const file::Entry& entry, const file::Tags&
                                                     http::percent_encoded(rule->id) + '"');
 }
 
-Served announce_stored_expiration(Call& call, const file::Written& written) {
+Served announce_stored_expiration(S3Call& call, const file::Written& written) {
     if (!lifecycle_for(call)) co_return Checked<>();
     const file::Stat question{call.path()};
     const auto object = co_await call.files.ask(question);
@@ -76,7 +76,7 @@ Served announce_stored_expiration(Call& call, const file::Written& written) {
     co_return Checked<>();
 }
 
-void announce_abort(Call& call, int64_t began_ms) {
+void announce_abort(S3Call& call, int64_t began_ms) {
     const file::Lifecycle* lifecycle = lifecycle_for(call);
     if (!lifecycle) return;
     const auto [at_ms, rule] = lifecycle->of_upload(call.request.name.key, began_ms);
@@ -85,7 +85,7 @@ void announce_abort(Call& call, int64_t began_ms) {
     call.exchange.add_field("x-amz-abort-rule-id", http::percent_encoded(rule->id));
 }
 
-Served get_bucket_lifecycle(Call& call) {
+Served get_bucket_lifecycle(S3Call& call) {
     CO_TRY(call.permit(Action::GetLifecycleConfiguration, call.path(), true));
     CO_TRY(call.expect_bucket());
     const file::Lifecycle* lifecycle = lifecycle_for(call);
@@ -96,7 +96,7 @@ Served get_bucket_lifecycle(Call& call) {
     co_return call.respond(result, {{kTransitionSizeHeader, lifecycle->transition_size}});
 }
 
-Served put_bucket_lifecycle(Call& call) {
+Served put_bucket_lifecycle(S3Call& call) {
     CO_TRY(call.permit(Action::PutLifecycleConfiguration, call.path(), true));
     CO_TRY(call.expect_bucket());
     const std::string text = CO_TRY(co_await call.read_document());
@@ -109,7 +109,7 @@ Served put_bucket_lifecycle(Call& call) {
     co_return call.respond(200, {{kTransitionSizeHeader, lifecycle.transition_size}});
 }
 
-Served delete_bucket_lifecycle(Call& call) {
+Served delete_bucket_lifecycle(S3Call& call) {
     CO_TRY(call.permit(Action::PutLifecycleConfiguration, call.path(), true));
     CO_TRY(call.expect_bucket());
     // Without rules there is nothing to store, so this also works before an upgrade is finalized.

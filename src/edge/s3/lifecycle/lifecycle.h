@@ -8,11 +8,11 @@
 namespace asterias::edge_s3 {
 
 // Adds x-amz-expiration to the response if a rule applies. Requires: the object is current.
-void announce_expiration(Call& call, const file::Entry& entry, const file::Tags& tags);
+void announce_expiration(S3Call& call, const file::Entry& entry, const file::Tags& tags);
 // The same for a new object whose tags the request does not have. The references must outlive the
 // task, which does not fail.
-Served announce_stored_expiration(Call& call, const file::Written& written);
+Served announce_stored_expiration(S3Call& call, const file::Written& written);
 // Adds x-amz-abort-date and x-amz-abort-rule-id to the response if a rule applies.
-void announce_abort(Call& call, int64_t began_ms);
+void announce_abort(S3Call& call, int64_t began_ms);
 
 }  // namespace asterias::edge_s3

@@ -24,7 +24,7 @@ std::unexpected<s3::Fault> acls_are_off() {
 }
 
 // Checks that the bucket takes this ACL, and that its users exist.
-Checked<> check_grants(const Call& call, const Acl& acl, const Acl& earlier) {
+Checked<> check_grants(const S3Call& call, const Acl& acl, const Acl& earlier) {
     if (!edge::has_acls(call.settings)) return acls_are_off();
     if (acl.is_public() && edge::blocks(call.settings, policy::kBlockPublicAcls))
         return s3::fault(403, "AccessDenied",
@@ -38,7 +38,7 @@ Checked<> check_grants(const Call& call, const Acl& acl, const Acl& earlier) {
 }
 
 // Returns true if `acl` gives the permission anew, and not just to the owner of the bucket.
-bool adds(const Call& call, const Acl& acl, const Acl& earlier, policy::Permission permission) {
+bool adds(const S3Call& call, const Acl& acl, const Acl& earlier, policy::Permission permission) {
     return std::ranges::any_of(acl.grants, [&](const policy::Grant& grant) {
         return (grant.permission == permission ||
                 grant.permission == policy::Permission::FullControl) &&
@@ -49,7 +49,7 @@ bool adds(const Call& call, const Acl& acl, const Acl& earlier, policy::Permissi
 
 // A user whose own rules allow the upload gets no right from it, so it owns nothing. A policy alone
 // gives no ownership either, or else the right to upload would include the right to read.
-bool writer_owns(const Call& call) {
+bool writer_owns(const S3Call& call) {
     using Kind = file::Document::Kind;
     const std::string_view ownership = call.settings.text_of(Kind::Ownership);
     const bool yields = call.request.header("x-amz-acl") == "bucket-owner-full-control";
@@ -61,7 +61,7 @@ bool writer_owns(const Call& call) {
 }
 
 // Reads the ACL that is to replace `earlier`. The references must outlive the task.
-port::Task<Checked<Acl>> read_new_acl(Call& call, const Acl& earlier) {
+port::Task<Checked<Acl>> read_new_acl(S3Call& call, const Acl& earlier) {
     const s3::Owners owners{earlier.owner, edge::owner_of(call.settings)};
     std::optional<Acl> acl = CO_TRY(s3::acl_in_headers(call.request, owners));
     const std::string text = CO_TRY(co_await call.read_document());
@@ -76,7 +76,7 @@ port::Task<Checked<Acl>> read_new_acl(Call& call, const Acl& earlier) {
 
 }  // namespace
 
-Checked<std::string> acl_of_upload(Call& call) {
+Checked<std::string> acl_of_upload(S3Call& call) {
     s3::Owners owners{.of_bucket = edge::owner_of(call.settings)};
     owners.of_resource = writer_owns(call) ? call.user_name() : owners.of_bucket;
     const std::optional<Acl> asked = TRY(s3::acl_in_headers(call.request, owners));
@@ -90,7 +90,7 @@ Checked<std::string> acl_of_upload(Call& call) {
                             asked.value_or(Acl::private_to(owners.of_resource)));
 }
 
-Checked<bool> add_acl(Call& call, file::MakeBucket& bucket) {
+Checked<bool> add_acl(S3Call& call, file::MakeBucket& bucket) {
     const std::string owner = call.access().is_anonymous() ? edge::owner_of({}) : call.user_name();
     const std::optional<Acl> asked = TRY(s3::acl_in_headers(call.request, {owner, owner}));
     const std::string_view ownership = call.request.header("x-amz-object-ownership").value_or("");
@@ -111,7 +111,7 @@ Checked<bool> add_acl(Call& call, file::MakeBucket& bucket) {
     return is_shared;
 }
 
-Served get_bucket_acl(Call& call) {
+Served get_bucket_acl(S3Call& call) {
     CO_TRY(call.permit(Action::GetBucketAcl, call.path(), true));
     CO_TRY(call.expect_bucket());
     s3::Document document = s3::acl_document(edge::bucket_acl(call.settings));
@@ -119,7 +119,7 @@ Served get_bucket_acl(Call& call) {
 }
 
 // A caller can grant only what it may do itself.
-Served put_bucket_acl(Call& call) {
+Served put_bucket_acl(S3Call& call) {
     using enum policy::Permission;
     constexpr std::pair<policy::Permission, Action> kGiven[] = {{Read, Action::ListBucket},
                                                                 {Write, Action::PutObject},
@@ -138,7 +138,7 @@ Served put_bucket_acl(Call& call) {
     co_return call.respond(200);
 }
 
-Served get_object_acl(Call& call) {
+Served get_object_acl(S3Call& call) {
     const file::Object object =
         CO_TRY(co_await find_version(call, Action::GetObjectAcl, Action::GetObjectVersionAcl));
     s3::Document document = s3::acl_document(
@@ -146,7 +146,7 @@ Served get_object_acl(Call& call) {
     co_return call.respond(document);
 }
 
-Served put_object_acl(Call& call) {
+Served put_object_acl(S3Call& call) {
     const std::string& bucket = call.request.name.bucket;
     const NamedVersion chosen =
         CO_TRY(named_version(call, Action::PutObjectAcl, Action::PutObjectVersionAcl));

@@ -1,4 +1,4 @@
-// The members of Call that check rights. edge::Access makes each decision.
+// The members of S3Call that check rights. edge::Access makes each decision.
 #include "edge/s3/call.h"
 #include "port/sync.h"
 
@@ -34,7 +34,7 @@ void describe_signature(policy::Sender& sender, const s3::Claim& claim, bool is_
 }  // namespace
 
 // Values are decoded as the operations decode them, so that no other spelling gets past a Deny.
-void Call::describe(policy::Sender& sender) const {
+void S3Call::describe(policy::Sender& sender) const {
     using enum s3::Operation;
     sender.continues_upload =
         operation_ == UploadPart || operation_ == UploadPartCopy || operation_ == CompleteUpload;
@@ -54,20 +54,20 @@ void Call::describe(policy::Sender& sender) const {
                            files.shard().clock().wall().millis() / 1000);
 }
 
-bool Call::is_upload() const {
+bool S3Call::is_upload() const {
     using enum s3::Operation;
     return operation_ == PutObject || operation_ == CopyObject || operation_ == CreateUpload;
 }
 
-bool Call::copies_tags() const {
+bool S3Call::copies_tags() const {
     return operation_ == s3::Operation::CopyObject &&
            request.header("x-amz-tagging-directive") != "REPLACE";
 }
 
-void Call::note_new_tags(const file::Tags& tags) { access_.sender().add_tags(policy_tags(tags)); }
+void S3Call::note_new_tags(const file::Tags& tags) { access_.sender().add_tags(policy_tags(tags)); }
 
 // `settings` are those of the request's bucket, so another bucket needs find().
-Verdict Call::verdict(Action action, const file::Path& path, bool is_prefix) const {
+Verdict S3Call::verdict(Action action, const file::Path& path, bool is_prefix) const {
     const policy::Question question{action, path.bucket, path.key, is_prefix};
     if (action == Action::ListAllMyBuckets) return access_.decide({}, question, {});
     if (path.bucket != request.name.bucket) return Verdict::NotAllowed;
@@ -79,31 +79,31 @@ Verdict Call::verdict(Action action, const file::Path& path, bool is_prefix) con
                           {.is_part_of_upload = labels});
 }
 
-bool Call::allows(Action action, const file::Path& path, bool is_prefix) const {
+bool S3Call::allows(Action action, const file::Path& path, bool is_prefix) const {
     return is_allowing(verdict(action, path, is_prefix));
 }
 
-bool Call::allows(Action action) const {
+bool S3Call::allows(Action action) const {
     return is_allowing(access_.decide(settings, {action, request.name.bucket, "", true},
                                       {.any_key_will_do = true}));
 }
 
-Checked<> Call::permit(Action action, const file::Path& path, bool is_prefix) {
+Checked<> S3Call::permit(Action action, const file::Path& path, bool is_prefix) {
     return enforce(verdict(action, path, is_prefix), {action, path.bucket, path.key, is_prefix});
 }
 
-Checked<> Call::permit_version(Action action, const std::string& key, file::VersionId id) {
+Checked<> S3Call::permit_version(Action action, const std::string& key, file::VersionId id) {
     const std::string version = version_for_policy(id);
     const policy::Question question{action, request.name.bucket, key, false, version};
     return enforce(access_.decide(settings, question, {}), question);
 }
 
-Checked<> Call::permit_on(Action action, const file::Stat& stat, const file::Object& object) {
+Checked<> S3Call::permit_on(Action action, const file::Stat& stat, const file::Object& object) {
     return permit_stored(settings, action, stat, object);
 }
 
-Checked<> Call::permit_stored(const edge::BucketSettings& of_bucket, Action action,
-                              const file::Stat& stat, const file::Object& object) {
+Checked<> S3Call::permit_stored(const edge::BucketSettings& of_bucket, Action action,
+                                const file::Stat& stat, const file::Object& object) {
     const std::string version = version_for_policy(stat.version_id);
     const policy::Tags tags = policy_tags(object.attributes.tags);
     const policy::Question question{action, stat.path.bucket, stat.path.key, false, version, &tags};
@@ -113,8 +113,8 @@ Checked<> Call::permit_stored(const edge::BucketSettings& of_bucket, Action acti
 
 // As in S3, only a caller who may list learns that a key is missing. So does a user whose own rules
 // allow the read, as with FILE.GET.
-Checked<> Call::permit_missing(const edge::BucketSettings& of_bucket, Action action,
-                               const file::Stat& stat) {
+Checked<> S3Call::permit_missing(const edge::BucketSettings& of_bucket, Action action,
+                                 const file::Stat& stat) {
     const std::string version = version_for_policy(stat.version_id);
     const policy::Tags none;
     const policy::Question question{action, stat.path.bucket, stat.path.key, false, version, &none};
@@ -125,12 +125,12 @@ Checked<> Call::permit_missing(const edge::BucketSettings& of_bucket, Action act
     return enforce(Verdict::NotAllowed, question);
 }
 
-port::Task<Checked<file::Object>> Call::find(Action action, file::Stat stat) {
+port::Task<Checked<file::Object>> S3Call::find(Action action, file::Stat stat) {
     edge::BucketSettings of_bucket = settings;
     if (stat.path.bucket != request.name.bucket)
         of_bucket = CO_TRY(checked(co_await files.current_settings(stat.path.bucket)));
     CO_TRY(expect_owner(of_bucket, "x-amz-source-expected-bucket-owner"));
-    file::Outcome<file::Object> found = co_await files.ask(stat, premise());
+    file::FileOutcome<file::Object> found = co_await files.ask(stat, premise());
     if (found && !found->is_marker) {
         CO_TRY(permit_stored(of_bucket, action, stat, *found));
         const Action of_tags = stat.version_id == file::kLatest ? Action::GetObjectTagging
@@ -148,11 +148,12 @@ port::Task<Checked<file::Object>> Call::find(Action action, file::Stat stat) {
 }
 
 // A page that uses DNS rebinding learns nothing, and a user learns only what its rules allow.
-bool Call::reveals_missing_bucket() const { return !has_user() && !access_.is_doubted; }
+bool S3Call::reveals_missing_bucket() const { return !has_user() && !access_.is_doubted; }
 
 // Earlier versions ignored the header, so their buckets, which have no owner, pass any value.
 // A cluster is one account, so the ID of any account passes too.
-Checked<> Call::expect_owner(const edge::BucketSettings& of_bucket, std::string_view header) const {
+Checked<> S3Call::expect_owner(const edge::BucketSettings& of_bucket,
+                               std::string_view header) const {
     const std::string_view expected = request.header(header).value_or("");
     if (expected.empty() || (expected.size() == 12 && http::number_of(expected))) return {};
     const std::string owner = edge::owner_of(of_bucket);
@@ -162,7 +163,7 @@ Checked<> Call::expect_owner(const edge::BucketSettings& of_bucket, std::string_
 }
 
 // Anybody can send anonymous requests, so their refusals would crowd out the rest of the audit log.
-Checked<> Call::enforce(Verdict found, const policy::Question& question) {
+Checked<> S3Call::enforce(Verdict found, const policy::Question& question) {
     if (is_allowing(found)) return {};
     const std::string denial = found == Verdict::Denied ? edge::denial_of(question) : "";
     const char* hint =
@@ -192,7 +193,7 @@ Checked<> Call::enforce(Verdict found, const policy::Question& question) {
     return s3::fault(403, "AccessDenied", "the user " + user_name() + " has no right to " + needed);
 }
 
-Checked<> Call::permit_target(const file::EventTarget& target) {
+Checked<> S3Call::permit_target(const file::EventTarget& target) {
     const rights::Subject subject = access_.user.subject(exchange.peer().address_for_rights());
     const auto puts = [&target](const users::Grant& grant) {
         return grant.runs(static_cast<size_t>(resp::CommandId::QueuePut)) &&
@@ -206,13 +207,13 @@ Checked<> Call::permit_target(const file::EventTarget& target) {
                      "the user " + user_name() + " has no right to write " + target.shown());
 }
 
-port::Task<> Call::pace() {
+port::Task<> S3Call::pace() {
     if (access_.steps < policy::kStepsMax) co_return;
     access_.steps = 0;
     co_await port::sleep(files.shard(), milliseconds(1));
 }
 
-bool Call::has_user_named(std::string_view name) const {
+bool S3Call::has_user_named(std::string_view name) const {
     const edge::DirectoryPtr known = parts_.logins.directory();
     return known && known->find(name);
 }

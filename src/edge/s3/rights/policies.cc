@@ -9,13 +9,13 @@ namespace {
 
 using RightsDocument = file::Document::Kind;
 
-Checked<> permit_on_bucket(Call& call, Action action) {
+Checked<> permit_on_bucket(S3Call& call, Action action) {
     TRY(call.permit(action, call.path(), true));
     return call.expect_bucket();
 }
 
 // Returns the stored text, or the error `code` if there is none.
-Checked<std::string_view> stored_text(Call& call, Action action, RightsDocument kind,
+Checked<std::string_view> stored_text(S3Call& call, Action action, RightsDocument kind,
                                       std::string_view code) {
     TRY(permit_on_bucket(call, action));
     const std::string_view text = call.settings.text_of(kind);
@@ -24,7 +24,7 @@ Checked<std::string_view> stored_text(Call& call, Action action, RightsDocument 
 }
 
 // A deletion of nothing also works before an upgrade is finalized. The call must outlive the task.
-Served store_text(Call& call, RightsDocument kind, std::string text, int status) {
+Served store_text(S3Call& call, RightsDocument kind, std::string text, int status) {
     if (text != call.settings.text_of(kind)) {
         const file::SetDocument change{call.request.name.bucket, {kind, std::move(text)}};
         CO_TRY(checked(co_await call.files.ask(change)));
@@ -34,14 +34,14 @@ Served store_text(Call& call, RightsDocument kind, std::string text, int status)
 
 }  // namespace
 
-Served get_bucket_policy(Call& call) {
+Served get_bucket_policy(S3Call& call) {
     const std::string_view text = CO_TRY(
         stored_text(call, Action::GetBucketPolicy, RightsDocument::Policy, "NoSuchBucketPolicy"));
     call.exchange.respond(200, {{"Content-Type", "application/json"}}, text);
     co_return Checked<>();
 }
 
-Served put_bucket_policy(Call& call) {
+Served put_bucket_policy(S3Call& call) {
     CO_TRY(permit_on_bucket(call, Action::PutBucketPolicy));
     std::string text = CO_TRY(co_await call.read_document());
     const auto valid = edge::check_policy(call.settings, call.request.name.bucket, text);
@@ -51,44 +51,44 @@ Served put_bucket_policy(Call& call) {
     co_return co_await store_text(call, RightsDocument::Policy, std::move(text), 204);
 }
 
-Served delete_bucket_policy(Call& call) {
+Served delete_bucket_policy(S3Call& call) {
     CO_TRY(permit_on_bucket(call, Action::DeleteBucketPolicy));
     co_return co_await store_text(call, RightsDocument::Policy, "", 204);
 }
 
-Served get_bucket_policy_status(Call& call) {
+Served get_bucket_policy_status(S3Call& call) {
     CO_TRY(permit_on_bucket(call, Action::GetBucketPolicyStatus));
     co_return call.respond(
         s3::Document("PolicyStatus").flag("IsPublic", edge::is_public(call.settings)));
 }
 
-Served get_public_access_block(Call& call) {
+Served get_public_access_block(S3Call& call) {
     s3::Document document = s3::public_access_block_document(
         CO_TRY(stored_text(call, Action::GetBucketPublicAccessBlock, RightsDocument::PublicAccess,
                            "NoSuchPublicAccessBlockConfiguration")));
     co_return call.respond(document);
 }
 
-Served put_public_access_block(Call& call) {
+Served put_public_access_block(S3Call& call) {
     CO_TRY(permit_on_bucket(call, Action::PutBucketPublicAccessBlock));
     const std::string text = CO_TRY(co_await call.read_document());
     std::string stored = CO_TRY(s3::read_public_access_block(text));
     co_return co_await store_text(call, RightsDocument::PublicAccess, std::move(stored), 200);
 }
 
-Served delete_public_access_block(Call& call) {
+Served delete_public_access_block(S3Call& call) {
     CO_TRY(permit_on_bucket(call, Action::PutBucketPublicAccessBlock));
     co_return co_await store_text(call, RightsDocument::PublicAccess, "", 204);
 }
 
-Served get_ownership_controls(Call& call) {
+Served get_ownership_controls(S3Call& call) {
     s3::Document document = s3::ownership_document(
         CO_TRY(stored_text(call, Action::GetBucketOwnershipControls, RightsDocument::Ownership,
                            "OwnershipControlsNotFoundError")));
     co_return call.respond(document);
 }
 
-Served put_ownership_controls(Call& call) {
+Served put_ownership_controls(S3Call& call) {
     CO_TRY(permit_on_bucket(call, Action::PutBucketOwnershipControls));
     const std::string text = CO_TRY(co_await call.read_document());
     std::string name = CO_TRY(s3::read_ownership(text));
@@ -100,7 +100,7 @@ Served put_ownership_controls(Call& call) {
     co_return co_await store_text(call, RightsDocument::Ownership, std::move(name), 200);
 }
 
-Served delete_ownership_controls(Call& call) {
+Served delete_ownership_controls(S3Call& call) {
     CO_TRY(permit_on_bucket(call, Action::PutBucketOwnershipControls));
     co_return co_await store_text(call, RightsDocument::Ownership, "", 204);
 }

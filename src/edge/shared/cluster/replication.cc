@@ -10,7 +10,7 @@ namespace {
 
 constexpr Duration kReportFresh = seconds(1);
 // A node without a majority still describes itself.
-constexpr Duration kReportPatience = milliseconds(250);
+constexpr Duration kReportTimeout = milliseconds(250);
 
 class AfterReport final : public Steps {
 public:
@@ -27,7 +27,7 @@ public:
         };
         Replication& replication = client_.gateway.replication;
         replication.ask(replication.main_group(), answer);
-        timer_.start(kReportPatience, answer);
+        timer_.start(kReportTimeout, answer);
     }
     bool take(kv::Reply& reply, const execute::Listing*) override {
         reply = run_local(client_, spec_, request_);

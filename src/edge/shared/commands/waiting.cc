@@ -44,13 +44,17 @@ std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Comm
     return microseconds(static_cast<int64_t>(std::ceil(std::min(seconds, kLongestWait) * 1e6)));
 }
 
-std::optional<Duration> timeout_of(const Bell& bell) {
-    return bell.wait_ms > 0 ? std::optional<Duration>(milliseconds(bell.wait_ms)) : std::nullopt;
+std::optional<Duration> timeout_of(const NotificationKey& notification_key) {
+    return notification_key.wait_ms > 0
+               ? std::optional<Duration>(milliseconds(notification_key.wait_ms))
+               : std::nullopt;
 }
 
-std::vector<Awaited> awaited_by(const Bell& bell, kv::Facet facet) {
-    if (bell.facet != kv::Facet::None) facet = bell.facet;
-    return {{.database = kv::kBellDatabase, .key = Bytes::copy(bell.key), .facet = facet}};
+std::vector<Awaited> awaited_by(const NotificationKey& notification_key, kv::Facet facet) {
+    if (notification_key.facet != kv::Facet::None) facet = notification_key.facet;
+    return {{.database = kv::kNotificationDatabase,
+             .key = Bytes::copy(notification_key.key),
+             .facet = facet}};
 }
 
 std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command& command) {
@@ -67,15 +71,17 @@ std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command
 
 class Wait final : public Steps, private Blocked, private Waiter {
 public:
-    // The command waits for a notification on the key in `bell`, or else on its own keys.
+    // The command waits for a notification on the key in `notification_key`, or else on its own
+    // keys.
     Wait(Client& client, const resp::CommandSpec& spec, kv::Command command,
-         std::optional<Bell> bell = {})
+         std::optional<NotificationKey> notification_key = {})
         : gateway_(client.gateway),
           client_(client),
           spec_(spec),
           command_(std::move(command)),
-          bell_(std::move(bell)),
-          keys_(bell_ ? awaited_by(*bell_, command_.facet) : awaited_by(spec, command_)),
+          notification_key_(std::move(notification_key)),
+          keys_(notification_key_ ? awaited_by(*notification_key_, command_.facet)
+                                  : awaited_by(spec, command_)),
           timer_(gateway_.shard),
           claim_timer_(gateway_.shard) {
         client.wait = this;
@@ -113,7 +119,7 @@ private:
     void run();
     bool found_nothing(kv::Reply& reply);
     void begin_to_wait();
-    void follow_bell();
+    void follow_notification();
     // Leaves the queue of waiters, and wakes up to `called` of the next ones.
     void leave(size_t called);
 
@@ -121,7 +127,7 @@ private:
     Client& client_;
     const resp::CommandSpec& spec_;
     kv::Command command_;
-    const std::optional<Bell> bell_;
+    const std::optional<NotificationKey> notification_key_;
     std::vector<Awaited> keys_;
     State state_ = State::New;
     uint64_t ticket_ = 0;     // the ticket from Waiters, or 0 if not queued
@@ -167,7 +173,8 @@ bool Wait::take(kv::Reply& reply, const execute::Listing*) {
         leave(state_ == State::Called);
         return true;
     }
-    if (bell_ && bell_->facet != kv::Facet::None && ticket_) follow_bell();
+    if (notification_key_ && notification_key_->facet != kv::Facet::None && ticket_)
+        follow_notification();
     const bool called = std::exchange(state_, State::Resting) == State::Called;
     if (!waits_) begin_to_wait();
     if (called && is_resting()) run();
@@ -176,8 +183,8 @@ bool Wait::take(kv::Reply& reply, const execute::Listing*) {
 
 // If another keyspace sends the notification now, the command waits there. It runs once more,
 // because it may have missed an event, and the next waiters are woken so that they follow.
-void Wait::follow_bell() {
-    const Bell now = gateway_.feature_of(spec_)->bell_of(command_).value();
+void Wait::follow_notification() {
+    const NotificationKey now = gateway_.feature_of(spec_)->notification_key_of(command_).value();
     if (now.facet == keys_.front().facet) return;
     gateway_.waiters.remove(keys_, ticket_);
     const auto before = std::exchange(keys_, awaited_by(now, command_.facet));
@@ -191,7 +198,8 @@ void Wait::begin_to_wait() {
     waits_ = true;
     gateway_.command_budget.charge(execute::bytes_of(command_));
     gateway_.metrics.blocked.add(1);
-    if (const auto most = bell_ ? timeout_of(*bell_) : timeout_of(spec_, command_))
+    if (const auto most =
+            notification_key_ ? timeout_of(*notification_key_) : timeout_of(spec_, command_))
         timer_.start(*most, [this] { unblock(std::nullopt); });
     gateway_.waiters.watch(keys_);
 }
@@ -225,9 +233,12 @@ void wait_for(Client& client, const resp::CommandSpec& spec, kv::Command command
 
 void Feature::start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
                     Show show) {
-    auto bell = client.may_block(spec, command) ? bell_of(command) : std::nullopt;
-    if (!bell) return client.send(std::move(command), show);
-    client.begin(std::make_unique<Wait>(client, spec, std::move(command), std::move(bell)), show);
+    auto notification_key =
+        client.may_block(spec, command) ? notification_key_of(command) : std::nullopt;
+    if (!notification_key) return client.send(std::move(command), show);
+    client.begin(
+        std::make_unique<Wait>(client, spec, std::move(command), std::move(notification_key)),
+        show);
 }
 
 bool unblock(Client& client, bool with_error) {

@@ -47,8 +47,8 @@ public:
     }
 
     // Asks how many elements the key has, and calls as many of `places`.
-    void share_out(std::vector<WaitingOrder::Place> places) {
-        if (awaited_.type == kv::Type::Stream || is_bell() || is_counting_) return;
+    void share_out(std::vector<WaitingOrder::WaitingPlace> places) {
+        if (awaited_.type == kv::Type::Stream || is_notification() || is_counting_) return;
         const resp::CommandSpec& spec = resp::command_spec(
             awaited_.type == kv::Type::List ? resp::CommandId::LLen : resp::CommandId::ZCard);
         resp::Request words;
@@ -66,7 +66,7 @@ public:
     }
 
     void look() {
-        if (is_bell() || waiting.empty() || std::exchange(looking_, true)) return;
+        if (is_notification() || waiting.empty() || std::exchange(looking_, true)) return;
         kv::Command exists{
             .op = kv::Op::Exists, .database = awaited_.database, .keys = {awaited_.key}};
         all_.gateway_.strategy.execute(
@@ -81,16 +81,16 @@ public:
     std::map<uint64_t, Waiter*> waiting;  // by ticket
 
 private:
-    bool is_bell() const { return awaited_.facet != kv::Facet::None; }
+    bool is_notification() const { return awaited_.facet != kv::Facet::None; }
 
-    void on_count(int64_t elements, std::vector<WaitingOrder::Place> places) {
+    void on_count(int64_t elements, std::vector<WaitingOrder::WaitingPlace> places) {
         is_counting_ = false;
         size_t served = 0;
         while (served < places.size() && std::cmp_less(served, elements))
             if (!places[served++].takes_one) break;
         places.resize(served);
         std::set<ShardId> shards;
-        for (const WaitingOrder::Place& place : places)
+        for (const WaitingOrder::WaitingPlace& place : places)
             shards.insert(place.shard);
         for (const ShardId shard : shards)
             all_.gateway_.about.visit({shard}, [key = awaited_, places](Gateway& gateway) {
@@ -110,7 +110,7 @@ private:
         if (event.change == feed::Change::Step ||
             (event.database != awaited_.database && event.database != feed::kAllDatabases))
             return;
-        const bool fills = is_bell()
+        const bool fills = is_notification()
                                ? !event.value
                                : event.change == feed::Change::Put && event.type == awaited_.type;
         const WaitingOrder::Moment moment{part, event.revision()};
@@ -200,7 +200,7 @@ void Waiters::call(const std::vector<Awaited>& keys, size_t count) {
 
 void Waiters::choose(const Awaited& key, uint64_t from, size_t count, Chosen& chosen) {
     auto places =
-        order_ ? order_->front(key, from, kTryingMax) : std::vector<WaitingOrder::Place>();
+        order_ ? order_->front(key, from, kTryingMax) : std::vector<WaitingOrder::WaitingPlace>();
     const auto foreign = std::ranges::find_if(
         places, [here = gateway_.shard.id()](const auto& place) { return place.shard != here; });
     const bool is_cut = foreign == places.end() && places.size() == kTryingMax;
@@ -221,11 +221,12 @@ void Waiters::choose(const Awaited& key, uint64_t from, size_t count, Chosen& ch
     });
 }
 
-void Waiters::call_resting(const Awaited& key, const std::vector<WaitingOrder::Place>& places) {
+void Waiters::call_resting(const Awaited& key,
+                           const std::vector<WaitingOrder::WaitingPlace>& places) {
     const auto found = queues_.find(key);
     if (found == queues_.end()) return;
     const auto& waiting = found->second->waiting;
-    for (const WaitingOrder::Place& place : places)
+    for (const WaitingOrder::WaitingPlace& place : places)
         if (const auto it = waiting.find(place.ticket);
             it != waiting.end() && it->second->wants_change() && it->second->is_resting())
             it->second->call();

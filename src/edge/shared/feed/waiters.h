@@ -53,7 +53,7 @@ private:
     using Chosen = std::map<uint64_t, Waiter*>;  // by ticket
     // Among the commands from the ticket `from` on. It may pass the call on to another shard.
     void choose(const Awaited& key, uint64_t from, size_t count, Chosen& chosen);
-    void call_resting(const Awaited& key, const std::vector<WaitingOrder::Place>& places);
+    void call_resting(const Awaited& key, const std::vector<WaitingOrder::WaitingPlace>& places);
     void look_later();
     void look();
 

@@ -22,10 +22,10 @@ void WaitingOrder::remove(const std::vector<Awaited>& keys, uint64_t ticket) {
     }
 }
 
-std::vector<WaitingOrder::Place> WaitingOrder::front(const Awaited& key, uint64_t from,
-                                                     size_t most) const {
+std::vector<WaitingOrder::WaitingPlace> WaitingOrder::front(const Awaited& key, uint64_t from,
+                                                            size_t most) const {
     const std::lock_guard lock(mutex_);
-    std::vector<Place> first;
+    std::vector<WaitingPlace> first;
     const auto found = queues_.find(key);
     if (found == queues_.end()) return first;
     const auto& places = found->second.places;

@@ -21,7 +21,7 @@ struct Awaited {
     kv::Type type = kv::Type::List;
     Bytes key;
     std::optional<Bytes> group{};  // of XREADGROUP
-    // If set, the key is a bell of this facet. It rings with news when there is nothing left.
+    // If set, the key is a notification key of this facet. A payload means that nothing is left.
     kv::Facet facet = kv::Facet::None;
     auto operator<=>(const Awaited&) const = default;
 
@@ -33,7 +33,7 @@ class WaitingOrder {
 public:
     // The partition of a change, and its revision there. A key moves to ever higher partitions.
     using Moment = std::pair<KeyspaceId, kv::Revision>;
-    struct Place {
+    struct WaitingPlace {
         uint64_t ticket = 0;
         ShardId shard;
         bool takes_one = true;  // element
@@ -43,7 +43,7 @@ public:
     uint64_t add(const std::vector<Awaited>& keys, ShardId shard, bool takes_one);
     void remove(const std::vector<Awaited>& keys, uint64_t ticket);
     // The first places of the queue, from the ticket `from` on.
-    std::vector<Place> front(const Awaited& key, uint64_t from, size_t most) const;
+    std::vector<WaitingPlace> front(const Awaited& key, uint64_t from, size_t most) const;
 
     // Each shard with waiters receives each change of their key. Returns false if another shard has
     // just noted this one, or if no command waits.
@@ -53,7 +53,7 @@ public:
 
 private:
     struct Queue {
-        std::map<uint64_t, Place> places;  // by ticket
+        std::map<uint64_t, WaitingPlace> places;  // by ticket
         Moment changed;
     };
 

@@ -60,41 +60,42 @@ Audit::Audit(Registry& registry, std::function<bool(std::string)> write)
       dropped_(
           registry.counter("asterias_audit_lines_dropped_total",
                            "Audit events that were not written to the log or to audit-file.")) {
-    for (size_t kind = 0; kind < shelves_.size(); ++kind)
-        shelves_[kind].total = &registry.counter(
+    for (size_t kind = 0; kind < events_by_kind_.size(); ++kind)
+        events_by_kind_[kind].total = &registry.counter(
             "asterias_audit_events_total", "Logins, refusals, and commands of administrators.",
             "kind=\"" + std::string(AuditEvent::kKinds[kind]) + "\"");
 }
 
 void Audit::add(AuditEvent event, WallTime now) {
-    Shelf& shelf = shelves_[std::to_underlying(event.kind)];
-    shelf.total->add();
+    EventsOfKind& kept_events = events_by_kind_[std::to_underlying(event.kind)];
+    kept_events.total->add();
     make_presentable(event.what);
     make_presentable(event.detail);
     const bool is_change = event.kind == AuditEvent::Kind::Change;
-    AuditEvent*& same = shelf.recent[identity_of(event)];
-    if (same && is_recent(same->first, now) && (!is_change || same == &shelf.events.back())) {
+    AuditEvent*& same = kept_events.recent[identity_of(event)];
+    if (same && is_recent(same->first, now) && (!is_change || same == &kept_events.events.back())) {
         ++same->count;
         same->last = now;
         return;
     }
     event.first = event.last = now;
     event.number = ++last_number_;
-    same = &shelf.events.emplace_back(std::move(event));
-    if (const int64_t second = now.millis() / 1000; std::exchange(shelf.second, second) != second)
-        shelf.lines = 0;
-    if (++shelf.lines > kAuditLinesPerSecond || !write_(same->json().text())) dropped_.add();
-    if (shelf.events.size() <= kAuditEventsMax) return;
-    const auto oldest = shelf.recent.find(identity_of(shelf.events.front()));
-    if (oldest->second == &shelf.events.front()) shelf.recent.erase(oldest);
-    shelf.events.pop_front();
+    same = &kept_events.events.emplace_back(std::move(event));
+    if (const int64_t second = now.millis() / 1000;
+        std::exchange(kept_events.second, second) != second)
+        kept_events.lines = 0;
+    if (++kept_events.lines > kAuditLinesPerSecond || !write_(same->json().text())) dropped_.add();
+    if (kept_events.events.size() <= kAuditEventsMax) return;
+    const auto oldest = kept_events.recent.find(identity_of(kept_events.events.front()));
+    if (oldest->second == &kept_events.events.front()) kept_events.recent.erase(oldest);
+    kept_events.events.pop_front();
 }
 
 std::vector<AuditEvent> Audit::latest(size_t most,
                                       const std::function<bool(const AuditEvent&)>& wanted) const {
     std::vector<const AuditEvent*> found;
-    for (const Shelf& shelf : shelves_)
-        for (const AuditEvent& event : shelf.events)
+    for (const EventsOfKind& kept_events : events_by_kind_)
+        for (const AuditEvent& event : kept_events.events)
             if (wanted(event)) found.push_back(&event);
     std::ranges::sort(found, {}, &AuditEvent::number);
     std::vector<AuditEvent> events;

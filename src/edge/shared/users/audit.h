@@ -65,7 +65,7 @@ public:
     std::deque<AclLogEntry> acl_log;  // the newest first
 
 private:
-    struct Shelf {
+    struct EventsOfKind {
         std::deque<AuditEvent> events;
         std::map<std::string, AuditEvent*> recent;  // keyed by identity_of()
         int64_t second = 0;
@@ -75,7 +75,7 @@ private:
 
     const std::function<bool(std::string)> write_;
     Counter& dropped_;
-    std::array<Shelf, AuditEvent::kKinds.size()> shelves_;
+    std::array<EventsOfKind, AuditEvent::kKinds.size()> events_by_kind_;
     uint64_t last_number_ = 0, acl_log_entries_ = 0;
 };
 

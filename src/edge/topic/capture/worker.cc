@@ -8,10 +8,11 @@ namespace {
 
 constexpr Duration kLeadLook = milliseconds(500);
 
-class Capture final : public edge::BellWorker {
+class Capture final : public edge::NotifiedWorker {
 public:
     explicit Capture(edge::Gateway& gateway)
-        : BellWorker(gateway, kv::Facet::Topics, topic::kListBell), timer_(gateway.shard) {}
+        : NotifiedWorker(gateway, kv::Facet::Topics, topic::kListNotification),
+          timer_(gateway.shard) {}
 
     std::vector<admin::Finding> findings() const override {
         std::vector<admin::Finding> all;
@@ -21,7 +22,7 @@ public:
     }
 
 private:
-    void on_bell() override {
+    void on_notification() override {
         is_stale_ = true;
         timer_.start(Duration(), [this] { look(); });
     }

@@ -140,14 +140,14 @@ public:
             co_return added;
         }
         Store::Deletion replaced = store_.begin_install(rules_.spans());
-        packs_->outcome = Outcome::Unknown;
+        packs_->outcome = InstallOutcome::Unknown;
         auto installed = co_await tables_->install(shard, std::move(meta));
         if (installed) {
-            packs_->outcome = Outcome::Installed;
+            packs_->outcome = InstallOutcome::Installed;
             packs_.reset();
             on_installed_();
         } else if (installed.error().code == Errc::NoSpace) {
-            packs_->outcome = Outcome::NotInstalled;
+            packs_->outcome = InstallOutcome::NotInstalled;
             replaced.spans.clear();
         }
         store_.end_install(std::move(replaced));
@@ -156,14 +156,15 @@ public:
     uint64_t bytes() const override { return bytes_; }
 
 private:
-    enum class Outcome : uint8_t { NotInstalled, Unknown, Installed };
+    enum class InstallOutcome : uint8_t { NotInstalled, Unknown, Installed };
 
     // Another thread may still append when the staging is gone.
     struct Packs {
         explicit Packs(Store& owner) : store(owner) {}
         Packs(const Packs&) = delete;
         ~Packs() {
-            if (outcome != Outcome::Unknown) store.release(numbers, outcome == Outcome::Installed);
+            if (outcome != InstallOutcome::Unknown)
+                store.release(numbers, outcome == InstallOutcome::Installed);
         }
 
         // Returns `content` with pointers in place of its large values.
@@ -192,7 +193,7 @@ private:
         Files::WriterPtr writer;
         std::set<uint64_t> numbers;
         EngineBatch unlisted;  // contents rows that are still to be written
-        Outcome outcome = Outcome::NotInstalled;
+        InstallOutcome outcome = InstallOutcome::NotInstalled;
     };
 
     port::Task<Result<void>> add_backlog(port::Shard& shard) {

@@ -20,12 +20,12 @@ struct BucketEvents : testing::Test, Bench {
     Written put(const std::string& key) { return ask(Commit{.path = {"b", key}}).value(); }
     // Empties the first outbox.
     std::vector<Event> take() {
-        const Chores chores = ask(ReadChores()).value();
+        const PendingWork pending_work = ask(ReadChores()).value();
         std::vector<Event> events;
-        events.reserve(chores.messages.size());
-        for (const Bytes& message : chores.messages)
+        events.reserve(pending_work.messages.size());
+        for (const Bytes& message : pending_work.messages)
             events.push_back(members::decode<Event>(message).value());
-        if (!events.empty()) ask(TakeArrivals{chores.outbox, events.size()}).value();
+        if (!events.empty()) ask(TakeArrivals{pending_work.outbox, events.size()}).value();
         return events;
     }
     Texts take_names() {

@@ -26,7 +26,7 @@ std::vector<Header> metadata_in(std::span<const Header> headers) {
 
 }  // namespace
 
-Outcome<Nothing> set_event_rules(Store& store, const SetEventRules& call) {
+FileOutcome<Nothing> set_event_rules(Store& store, const SetEventRules& call) {
     StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     const std::string key = key_of(Table::EventRules, bucket.id);
     bucket.has_event_rules = !call.rules.empty();
@@ -34,7 +34,7 @@ Outcome<Nothing> set_event_rules(Store& store, const SetEventRules& call) {
     return Nothing();
 }
 
-Outcome<EventRules> read_event_rules(Store& store, const ReadEventRules& call) {
+FileOutcome<EventRules> read_event_rules(Store& store, const ReadEventRules& call) {
     const StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     return event_rules_of(store, bucket);
 }

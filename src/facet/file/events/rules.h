@@ -8,8 +8,8 @@
 
 namespace asterias::file {
 
-Outcome<Nothing> set_event_rules(Store& store, const SetEventRules& call);
-Outcome<EventRules> read_event_rules(Store& store, const ReadEventRules& call);
+FileOutcome<Nothing> set_event_rules(Store& store, const SetEventRules& call);
+FileOutcome<EventRules> read_event_rules(Store& store, const ReadEventRules& call);
 
 // Stores an event for each rule of the bucket that selects this change. `name` is the version that
 // the change has created, amended or destroyed. Only a new object has `headers`.

@@ -77,14 +77,14 @@ void reset_schedule(Store& store, StoredBucket& bucket, bool has_rules) {
     if (!has_rules) return;
     add_visit(store, bucket, {bucket.shown.name, store.run().context.era},
               store.surely_passed_ms());
-    store.ring_chores();
+    store.notify_collector();
 }
 
 std::optional<int64_t> lifecycle_wait_ms(Store& store) {
     return next_visit(store).transform([](const NextVisit& next) { return next.wait_ms; });
 }
 
-Outcome<Count> apply_lifecycle(Store& store, const ApplyLifecycle& call) {
+FileOutcome<Count> apply_lifecycle(Store& store, const ApplyLifecycle& call) {
     const auto next = next_visit(store);
     if (!next || next->wait_ms > 0) return Count();
     StoredBucket& bucket = *TRY(store.bucket(next->bucket));

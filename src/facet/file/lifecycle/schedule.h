@@ -16,6 +16,6 @@ Lifecycle lifecycle_of(Store& store, uint64_t bucket_id);
 void reset_schedule(Store& store, StoredBucket& bucket, bool has_rules);
 // Returns the time until the next visit is due, or nullopt if no bucket has rules.
 std::optional<int64_t> lifecycle_wait_ms(Store& store);
-Outcome<Count> apply_lifecycle(Store& store, const ApplyLifecycle& call);
+FileOutcome<Count> apply_lifecycle(Store& store, const ApplyLifecycle& call);
 
 }  // namespace asterias::file

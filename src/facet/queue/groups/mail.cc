@@ -47,7 +47,7 @@ void define_queue(Store& store, uint64_t id, Definition definition) {
         store_queue(store, id, std::move(definition));
     }
     note_use(store, *store.queue(id));
-    store.want(Chore::Serve, id);
+    store.want(BackgroundTask::Serve, id);
 }
 
 // Between the deletion of a queue and the owner's Drop, a tombstone keeps the queue from returning.
@@ -128,7 +128,7 @@ void post(Store& store, Group to, Parcel parcel) {
     link.posted = parcel.number = store.next_number();
     store.put_as(key_of(Kind::Link, to), link);
     store.put_as(key_of(Kind::Parcel, to, parcel.number), parcel);
-    if (!std::exchange(store.has_posted, true)) kv::ring(store.run(), kMailBell);
+    if (!std::exchange(store.has_posted, true)) kv::ring(store.run(), kMailNotification);
 }
 
 void post_definition(Store& store, uint64_t id, const Definition& definition) {
@@ -143,7 +143,7 @@ void post_deletion(Store& store, const Queue& queue) {
     if (store.head.group == kOwner) return;
     store.put(key_of(Kind::Tombstone, queue.id), kv::kPresent);
     post(store, kOwner, {Parcel::Kind::Gone, queue.id});
-    kv::ring(store.run(), bell_of_queue(queue.definition.name.view()));
+    kv::ring(store.run(), notification_of_queue(queue.definition.name.view()));
 }
 
 bool forget_parcels(Store& store, Group peer) {
@@ -186,7 +186,7 @@ Reply queue_forget(Run& run) {
     queue::Link link = queue::link_to(store, position->peer);
     link.forgotten = std::max(link.forgotten, std::min(position->number, link.posted));
     store.put_as(queue::key_of(queue::Kind::Link, position->peer), link);
-    store.want(queue::Chore::Forget, position->peer);
+    store.want(queue::BackgroundTask::Forget, position->peer);
     queue::conclude(store);
     return Reply::ok();
 }

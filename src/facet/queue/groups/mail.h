@@ -12,7 +12,7 @@ void post(Store& store, Group to, Parcel parcel);
 void post_definition(Store& store, uint64_t id, const Definition& definition);
 // Tells the other group that has this queue, if any, that the queue is being deleted.
 void post_deletion(Store& store, const Queue& queue);
-// The chore Forget. Returns true if it is done.
+// The task Forget. Returns true if it is done.
 bool forget_parcels(Store& store, Group peer);
 
 // Returns the home for a new queue. Queues that end with their clients stay at the owner.

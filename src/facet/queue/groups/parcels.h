@@ -13,7 +13,7 @@
 namespace asterias::queue {
 
 // Names the notification that a group sends when it has stored a parcel.
-inline constexpr std::string_view kMailBell = kv::kBellOfNodes;
+inline constexpr std::string_view kMailNotification = kv::kNotificationOfNodes;
 
 // How a message enters a queue.
 struct Arrival {

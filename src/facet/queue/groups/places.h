@@ -21,10 +21,10 @@ constexpr kv::Facet facet_of(Group group) {
 }
 kv::Command command_in(Group group, Call call, std::vector<Bytes> words);
 
-struct Place {
+struct QueueLocation {
     Group group = kOwner;
     uint64_t queue = 0;
-    auto operator<=>(const Place&) const = default;
+    auto operator<=>(const QueueLocation&) const = default;
     WIRE_FIELDS(group, queue)
 };
 
@@ -45,7 +45,7 @@ struct Route {
         Refused,          // the owner will refuse the message, and say why
     };
     Kind kind = Kind::Found;
-    std::vector<Place> places{};  // ascending
+    std::vector<QueueLocation> places{};  // ascending
     WIRE_FIELDS(kind, places)
 };
 

@@ -34,9 +34,9 @@ void want_governing(Store& store, const Name& name, const Policy& policy) {
     store.policies.reset();
     const Bytes prefix = name.beside(regex::required_prefix(policy.pattern.view()));
     if (policy.target != Target::Exchanges)
-        store.want(Chore::Govern, key_of(Kind::QueueName, prefix));
+        store.want(BackgroundTask::Govern, key_of(Kind::QueueName, prefix));
     if (suits(policy, Subject::Exchange))
-        store.want(Chore::Govern, key_of(Kind::ExchangeName, prefix));
+        store.want(BackgroundTask::Govern, key_of(Kind::ExchangeName, prefix));
 }
 
 // RabbitMQ has no queues for these purposes, so no pattern is meant for them. A limit on the queue
@@ -178,7 +178,8 @@ void govern(Store& store, const Queue& queue) {
         definition.governed =
             governed_by(std::move(*applied), subject, definition.settings, definition.arguments);
     if (queue.settings().unused_ms != unused_ms) note_use(store, queue);
-    if (queue.state.ready > 0 && queue.settings().has_limit()) store.want(Chore::Serve, queue.id);
+    if (queue.state.ready > 0 && queue.settings().has_limit())
+        store.want(BackgroundTask::Serve, queue.id);
 }
 
 std::optional<std::string> govern_some(Store& store, std::string_view prefix,

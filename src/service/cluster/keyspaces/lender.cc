@@ -16,7 +16,7 @@ using catalogue::ShareReport;
 constexpr Duration kSharesAnswerTime = milliseconds(500);
 constexpr Duration kMeasuringPause = milliseconds(5), kMeasuringTime = milliseconds(500);
 // Long enough for an election. After this time, a silent partition's size is guessed.
-constexpr Duration kSilencePatience = seconds(2);
+constexpr Duration kSilenceTimeout = seconds(2);
 // The pause after a round is this multiple of the round's duration, which limits CPU use.
 constexpr int kRoundPauses = 4;
 constexpr Duration kRoundPauseLeast = milliseconds(1), kRoundPauseMax = milliseconds(100);
@@ -114,7 +114,7 @@ port::Task<> Lender::run_round(KeyspaceId owner) {
     const auto is_awaited = [this](const Sharer& s) {
         const auto silent = silent_since_.find(s.report.group);
         return s.report.is_counting ||
-               (silent != silent_since_.end() && access_.now() < silent->second + kSilencePatience);
+               (silent != silent_since_.end() && access_.now() < silent->second + kSilenceTimeout);
     };
     if (settings.evict ? exceeds(limit, sharers) && std::ranges::any_of(sharers, is_measuring)
                        : std::ranges::any_of(sharers, is_awaited)) {

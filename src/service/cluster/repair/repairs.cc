@@ -40,7 +40,7 @@ Finding finding_of(const Doubt& doubt, const ClusterAccess& access) {
 
 }  // namespace
 
-Repairs::Repairs(Parts parts, CallTable& calls, Registry& registry, Log log)
+Repairs::Repairs(RepairParts parts, CallTable& calls, Registry& registry, Log log)
     : access_(parts.access),
       replicas_(parts.replicas),
       balance_(parts.balance),

@@ -18,7 +18,7 @@ namespace asterias::node {
 
 class Repairs {
 public:
-    struct Parts {
+    struct RepairParts {
         ClusterAccess& access;
         IdentityStore& identity;
         Surveyor& surveyor;
@@ -27,7 +27,7 @@ public:
         const BalanceOptions& balance;
     };
     // Registers its handlers in `calls`. The referenced objects must outlive this object.
-    Repairs(Parts parts, CallTable& calls, Registry& registry, Log log);
+    Repairs(RepairParts parts, CallTable& calls, Registry& registry, Log log);
 
     // Spawns the background tasks. Requires: the shards are open.
     void start();

@@ -21,7 +21,7 @@ constexpr Duration kLookPauseEach = microseconds(200);
 constexpr uint64_t kBulkCompactEntries = 2;
 // Bulk groups get a smaller buffer and a longer timeout, since they are many and often stall.
 constexpr size_t kBulkUnwrittenBytesMax = size_t{8} * 1024 * 1024;
-constexpr Duration kBulkStallPatience = seconds(10);
+constexpr Duration kBulkStallTimeout = seconds(10);
 // In election timeouts. Under a flood, a healthy disk can take one of them for a batch of the bulk
 // journal, because that batch waits at the disk gate.
 constexpr int kBulkDiskPatience = 5;
@@ -158,7 +158,7 @@ replica::Parts ReplicaSet::parts(GroupId group) {
         parts.bulk_window = &bulk_window_;
         parts.unwritten_bytes_max = std::min(parts.unwritten_bytes_max, kBulkUnwrittenBytesMax);
         parts.compact_entries = std::min(parts.compact_entries, kBulkCompactEntries);
-        parts.stall_patience = kBulkStallPatience;
+        parts.stall_patience = kBulkStallTimeout;
     } else if (group != kSystemGroup) {
         parts.neighbours = &neighbours_;
     }

@@ -14,7 +14,7 @@ namespace {
 
 constexpr Duration kLookInterval = milliseconds(40), kDoubtInterval = milliseconds(200);
 // A coordinator that went silent gets a short timeout, as each of its queued steps would wait anew.
-constexpr Duration kSuspectedFor = seconds(3), kSuspectedPatience = kLookInterval;
+constexpr Duration kSuspectedFor = seconds(3), kSuspectedTimeout = kLookInterval;
 
 // A command outside a transaction detects locks on unnamed keys while it runs (PagedView::mind).
 bool touches_any_key(const kv::Command& command) {
@@ -162,7 +162,7 @@ void Locks::tick() {
         Heard& times = heard[one.id] = known == heard_.end() ? Heard{now, now} : known->second;
         const auto suspected = suspected_until_.find(one.id.node);
         const bool is_suspected = suspected != suspected_until_.end() && now < suspected->second;
-        if (now < times.last + (is_suspected ? kSuspectedPatience : kPatience) ||
+        if (now < times.last + (is_suspected ? kSuspectedTimeout : kPatience) ||
             now < times.next_doubt)
             continue;
         // An uncommitted decision may still be lost, so no participant may learn of it.

@@ -13,7 +13,7 @@ namespace asterias::replica {
 namespace {
 
 // How long the queue waits for room for its head's answer, before that is turned away.
-constexpr Duration kRoomPatience = milliseconds(100);
+constexpr Duration kRoomTimeout = milliseconds(100);
 constexpr Duration kPruneInterval = milliseconds(100);
 // The time between two reports of progress for one command. It grows with the queue, so that a
 // leader sends at most 100,000 reports per second.
@@ -227,7 +227,7 @@ bool Queue::answer_can_leave(Incoming& head) {
     }
     const Instant now = group_.now();
     if (!since) since = now;
-    if (now - *since < kRoomPatience) return false;
+    if (now - *since < kRoomTimeout) return false;
     queue_bytes_ -= head.bytes;
     head.turn_away();
     head.bytes = head.held();

@@ -9,10 +9,10 @@ namespace asterias::replica {
 namespace {
 // In percent of the limit.
 constexpr int64_t kEvictedTo = 98, kWritesWaitAbove = 105, kGrowthWhileCounting = 5, kFullFrom = 95;
-constexpr Duration kCountPatience = seconds(1), kRetry = milliseconds(50);
+constexpr Duration kCountTimeout = seconds(1), kRetry = milliseconds(50);
 // If nothing could be evicted for so long, writes are refused.
-constexpr Duration kEvictionPatience = seconds(2);
-constexpr Duration kPreparedPatience = milliseconds(100);
+constexpr Duration kEvictionTimeout = seconds(2);
+constexpr Duration kPreparedTimeout = milliseconds(100);
 // A partition does not learn by itself that the others have shrunk.
 constexpr Duration kPartitionFullFor = seconds(30);
 
@@ -92,7 +92,7 @@ std::optional<catalogue::ShareReport> Quota::report() const {
                                   .measurements_ended = meter_.measurements_ended()};
     share_->describe(report);
     report.prepared = settings_.evict ? 0 : prepared();
-    report.is_counting = meter_.is_counting() && group_.now() < counts_since_ + kCountPatience;
+    report.is_counting = meter_.is_counting() && group_.now() < counts_since_ + kCountTimeout;
     return report;
 }
 
@@ -130,7 +130,7 @@ Quota::Verdict Quota::verdict_of(const Weight& weight, const Incoming& request) 
     if (weight.stored > whole()) return Verdict::Refused;  // it would evict all keys, and itself
     const bool may_grow =
         settings_.evict && grown_ + weight.growth <= percent(kGrowthWhileCounting, usual_bytes());
-    if (meter_.is_counting() && !may_grow && group_.now() < counts_since_ + kCountPatience)
+    if (meter_.is_counting() && !may_grow && group_.now() < counts_since_ + kCountTimeout)
         return Verdict::Waits;
     if (share_ && settings_.evict && meter_.is_counting()) return Verdict::Taken;
     return settings_.evict ? judge_cache() : judge_growth(weight, request);
@@ -148,7 +148,7 @@ Quota::Verdict Quota::judge_growth(const Weight& weight, const Incoming& request
     if (share_) {
         // What stays prepared may be the other parts of this very transaction.
         const Duration waited = group_.now() - request.arrived;
-        const bool minds_prepared = request.command.is_step() && waited >= kPreparedPatience;
+        const bool minds_prepared = request.command.is_step() && waited >= kPreparedTimeout;
         const int64_t promised = minds_prepared ? share_->prepared_elsewhere() : 0;
         if (!elsewhere || *elsewhere + promised + needed <= whole()) {
             share_->claim(needed);
@@ -172,7 +172,7 @@ Quota::Verdict Quota::judge_cache() {
         return Verdict::Taken;
     mind_share();
     if (meter_.is_measuring() || (share_ && !evicting_)) shrunk_at_ = group_.now();
-    return group_.now() < shrunk_at_ + kEvictionPatience ? Verdict::Waits : Verdict::Refused;
+    return group_.now() < shrunk_at_ + kEvictionTimeout ? Verdict::Waits : Verdict::Refused;
 }
 
 bool Quota::evicts() {
