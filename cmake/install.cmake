@@ -16,3 +16,5 @@ install(FILES ${words}/asterias DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-comple
 install(FILES ${words}/_asterias DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
 install(FILES ${words}/asterias.fish
         DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
+# The manual, if `./dev docs` has built it. client/console/manual.cc looks for it in this place.
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/build/manual DESTINATION share/asterias OPTIONAL)

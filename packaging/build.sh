@@ -20,6 +20,7 @@ cp ../python/s3_move.py "$work"
 cp --no-preserve=mode asterias.service "$work/debian"
 cp -r container pod ../examples "$work"
 cp "$program" "$work/asterias"
+/usr/bin/python3 ../tools/manual.py "$work/manual"
 cd "$work"
 chmod 755 debian/rules
 control="$(<debian/control)"

@@ -56,6 +56,7 @@ with_systemd packages install /new.deb
 never_called 'start|enable '
 [[ ! -L "$enabled" && "$(stat -c '%U:%G %a' "$settings")" == "root:asterias 640" ]]
 [[ -z "$(dpkg --verify asterias)" && -s /usr/share/doc/asterias/notices/librocksdb ]]
+[[ -s /usr/share/doc/asterias/html/reference/findings.html ]]
 systemd-analyze verify --man=no "$unit"
 asterias dev --nodes 3 >node.log 2>&1 &
 pid=$!
