@@ -3,6 +3,7 @@
 
 #include "app/admin/invocation.h"
 #include "base/text.h"
+#include "client/console/manual.h"
 #include "edge/shared/users/sight.h"
 #include "service/backup/service.h"
 #include "service/cluster/services.h"
@@ -50,9 +51,14 @@ void print_diagnosis(const json::Value& reply, const Arguments&) {
                     headline_of(diagnosis.findings), std::to_string(diagnosis.nodes).c_str(),
                     diagnosis.nodes == 1 ? "node answers" : "nodes answer",
                     std::to_string(diagnosis.groups).c_str());
-    for (const admin::Finding& f : diagnosis.causes.value_or(diagnosis.findings))
+    const std::optional<std::string> manual = installed_manual();
+    for (const admin::Finding& f : diagnosis.causes.value_or(diagnosis.findings)) {
         std::printf("%s: %s: %s\n    next: %s\n", std::string(to_string(f.severity)).c_str(),
                     subject_of(f).c_str(), f.what.c_str(), f.next.c_str());
+        if (manual && f.code != "unknown")
+            std::printf("    manual: file://%s/reference/findings.html#%s\n", manual->c_str(),
+                        f.code.c_str());
+    }
     if (diagnosis.backups) std::puts(diagnosis.backups->c_str());
     if (!diagnosis.placement) return;
     for (const std::string& sentence : *diagnosis.placement)

@@ -28,8 +28,10 @@
 #include "app/server/users/guard.h"
 #include "app/server/users/keeper.h"
 #include "client/console/log_sink.h"
+#include "client/console/manual.h"
 #include "client/console/version.h"
 #include "client/operate.h"
+#include "edge/dashboard/files.h"
 #include "edge/dashboard/node_dashboard.h"
 #include "edge/http/first_shard.h"
 #include "edge/proxy/ingress/balancers.h"
@@ -335,6 +337,7 @@ private:
             return registry_.print() + gateways_->limit_metrics() +
                    process_metrics(node_->cluster().access().options().directory);
         });
+        dashboard::serve_files(http, installed_manual());
         dashboard_ = std::make_unique<dashboard::NodeDashboard>(
             *node_, registry_, http,
             port::Address{config::reachable_host(options_), options_.http_port},

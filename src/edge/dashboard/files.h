@@ -1,6 +1,8 @@
 // edge/dashboard/files.h: the files of page/, which the build embeds.
 #pragma once
 
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -13,7 +15,8 @@ struct File {
 };
 std::vector<File> files();
 
-// Serves index.html at / and the other files under /ui/.
-void serve_files(edge_http::Door& door);
+// Serves index.html at / and the other files under /ui/. If `manual` names the directory of the
+// installed manual, its files are served under /manual/, and the dashboard links to them.
+void serve_files(edge_http::Door& door, const std::optional<std::string>& manual);
 
 }  // namespace asterias::dashboard

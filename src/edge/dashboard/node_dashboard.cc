@@ -1,7 +1,6 @@
 #include "edge/dashboard/node_dashboard.h"
 
 #include "core/store/facet.h"
-#include "edge/dashboard/files.h"
 #include "edge/dashboard/protocols.h"
 #include "facet/sql/servers.h"
 #include "service/cluster/health/status.h"
@@ -33,7 +32,6 @@ NodeDashboard::NodeDashboard(node::Node& node, Registry& registry, edge_http::Do
       health_(registry),
       probe_(home_.shard(), home_.router()),
       sampler_(home_.shard(), *this, door.events()) {
-    serve_files(door);
     node_.calls().add(node::kSample, std::bind_front(&NodeDashboard::answer_sample, this));
     sampler_.note({"note", "Node " + std::to_string(self()) + " started, and its timeline begins"});
 }

@@ -29,8 +29,8 @@ bool names_tag(std::string_view condition, std::string_view tag) {
     return condition == "*" || condition.contains(tag);
 }
 
-Route file_route(std::string path, std::string_view type, std::string_view content) {
-    const std::string tag = '"' + std::to_string(stable_hash(content)) + '"';
+Route file_route(std::string path, std::string_view type, const Bytes& content) {
+    const std::string tag = '"' + std::to_string(stable_hash(content.view())) + '"';
     const std::string headers = "ETag: " + tag +
                                 "\r\nContent-Security-Policy: default-src 'self'; img-src 'self' "
                                 "blob:; media-src blob:; frame-ancestors "
@@ -38,7 +38,7 @@ Route file_route(std::string path, std::string_view type, std::string_view conte
                                 "Referrer-Policy: same-origin\r\n";
     return {std::move(path), "GET", Rule::File, [=](Request& request) {
                 const bool known = names_tag(request.header("if-none-match").value_or(""), tag);
-                return at_once({known ? 304 : 200, type, Bytes::literal(content), headers});
+                return at_once({known ? 304 : 200, type, content, headers});
             }};
 }
 

@@ -91,8 +91,8 @@ struct Route {
     Handler handler;
 };
 
-// Serves a file that is built into the program. `type` and `content` must stay valid for ever.
-Route file_route(std::string path, std::string_view type, std::string_view content);
+// Serves a file that does not change while the node runs. `type` must be a string literal.
+Route file_route(std::string path, std::string_view type, const Bytes& content);
 
 // Returns true if `condition`, the value of an If-None-Match header, matches the ETag `tag`.
 bool names_tag(std::string_view condition, std::string_view tag);

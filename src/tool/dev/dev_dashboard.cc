@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <numeric>
 
+#include "client/console/manual.h"
 #include "edge/dashboard/files.h"
 #include "tool/dev/dev_forward.h"
 #include "wire/json/writer.h"
@@ -42,7 +43,7 @@ DevDashboard::DevDashboard(port::Shard& shard, LocalCluster& cluster, edge_http:
       availability_(cluster.size()),
       due_(shard),
       sampler_(shard, *this, door.events()) {
-    dashboard::serve_files(door);
+    dashboard::serve_files(door, installed_manual());
     door.add({"/v1/dev", "POST", Rule::Operator, [this](Request& r) { return obey(r.query); }});
     const auto pass_on = [this](Request& r) {
         return forward_to(shard_, best_nodes(),

@@ -1,6 +1,7 @@
 // What `asterias why` finds, and the timeline.
 import { h } from "./dom.js";
 import { plural, sentence, time } from "./format.js";
+import { findingHelp } from "./manual.js";
 import { brokenLinks, isCut } from "./nodes.js";
 import { badge, card, empty, heading } from "./parts.js";
 import { link } from "./route.js";
@@ -32,6 +33,7 @@ function finding(alike) {
     h("h3", badge(severity, severity), subject),
     h("p", sentence(what)),
     !!next && h("p.next", h("b", "Next step "), next),
+    findingHelp(code),
   );
 }
 

@@ -11,6 +11,7 @@ import { filesPage } from "./files.js";
 import { flowsPage } from "./flows.js";
 import { keyspacesPage } from "./keyspaces.js";
 import { locksPage } from "./locks.js";
+import { pageHelp } from "./manual.js";
 import { modesPage } from "./modes.js";
 import { mqttPage } from "./mqtt.js";
 import { nodesPage } from "./nodes.js";
@@ -152,6 +153,7 @@ export function frame(current, { isLocked, signOut }) {
           h("b", me.user),
           signOut && button("Sign out", signOut, { kind: "small", label: `Sign out ${me.user}` }),
         ),
+      pageHelp(current?.name),
       h("small", `Time zone: ${Intl.DateTimeFormat().resolvedOptions().timeZone}`),
     ),
   ];
