@@ -25,8 +25,7 @@ def test_package(soak_directory: pathlib.Path, request: pytest.FixtureRequest) -
     earlier = ""
     if platform.freedesktop_os_release().get("VERSION_ID") == "12":  # it builds on no other
         earlier = request.getfixturevalue("earlier_program")
-        files = ("packaging", "LICENSE", "CHANGELOG.md", "examples")
-        unpack_earlier(soak_directory / "earlier", *files)
+        unpack_earlier(soak_directory / "earlier")
     run_script("package", soak_directory, earlier)
 
 
