@@ -47,7 +47,8 @@ class Memo:
     chosen: str = ""  # see roles.py
     is_settled: bool = False  # the operator or row security has decided that choice
     values: settings.Values = dataclasses.field(default_factory=dict)  # that have been set
-    # Digests from the start: of the names of the source's objects, and of the tables' versions.
+    # Digests from the start: of the names of the source's objects, and of the tables' versions and
+    # files.
     seen: list[str] = dataclasses.field(default_factory=list)
     # Digests of the differences at the start, and whether they are real. PostgreSQL prints some
     # definitions in other words after it has loaded them.

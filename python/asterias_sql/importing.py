@@ -191,6 +191,7 @@ class Import(Destination):
     ) -> None:
         """`before` and `after` are the source's schema around its dump."""
         self.memo.seen = [*map(schema.digest, after), *map(schema.digest, versions)]
+        self.memo.seen += [schema.digest(name, file) for name, file, _ in versions]
         self.memo.accepted = {
             schema.digest(*one): is_kept or None in one
             for one in schema.differences(after, schema.read(self.target))
@@ -251,11 +252,27 @@ class Import(Destination):
         """A table that has lost its key, or has gained a column without equality, would stop the
         subscription. It is copied at the finish instead."""
         subscribed = {name for name, _ in self.target.run_plain(COPIED)}
-        if unfit := (subscribed & tables_of(source).keys()) - source.followable():
+        unfit = (subscribed & tables_of(source).keys()) - source.followable()
+        unfit |= self.not_truncatable(source, subscribed - unfit)
+        if unfit:
             for table in unfit & source.published():
                 source.run_plain(f"alter publication {source.name} drop table only {table}")
             refresh = "refresh publication with (copy_data = false)"
             self.target.run(f"alter subscription {SUBSCRIPTION} {refresh}")
+
+    def not_truncatable(self, source: Source, followed: set[str]) -> set[str]:
+        """The followed tables that the source may have truncated. The subscription cannot repeat
+        that if a foreign key comes from a partitioned table, or from one that is not followed."""
+        seen, references = set(self.memo.seen), self.target.run_plain(sources.REFERENCES)
+        rewritten = {
+            name
+            for name, file, _ in source.run_plain(sources.VERSIONS)
+            if seen and schema.digest(name, file) not in seen
+        }
+        rest = set(followed)
+        while held := {to for of, to in references if of not in rest} & rewritten & rest:
+            rest -= held
+        return followed - rest
 
     def subscribe(self, source: Source) -> None:
         """The source must not forget a change before the standbys have it."""
@@ -324,10 +341,11 @@ class Import(Destination):
             self.catch_up(source)
             refuse(list(survey.schema_obstacles(self, source)))
             tables, followed, seen = tables_of(source), self.followed(source), set(self.memo.seen)
+            ambiguous = column(source, sources.AMBIGUOUS)
             changed = {
                 row[0]: tables[row[0]]
                 for row in source.run_plain(sources.VERSIONS)
-                if row[0] in followed and schema.digest(row) not in seen
+                if row[0] in followed and (row[0] in ambiguous or schema.digest(row) not in seen)
             }
             followed -= set(self.unequal(source, owner, changed))
             late = sorted(tables.keys() - followed)

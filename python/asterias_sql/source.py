@@ -52,6 +52,18 @@ VERSIONS = f"""
             select m.xmin::text from pg_attribute m where m.attrelid = typrelid order by m.attnum
         )::text from pg_type t where t.oid = atttypid) {ATTRIBUTES} order by attnum)
     {OWN_TABLES}"""
+# Without a key, a subscriber changes the first row that counts as equal. With most types, such as
+# citext or interval, equal values can still differ.
+EXACT_TYPES = "{bool, int2, int4, int8, text, varchar, bytea, uuid, date, timestamp, timestamptz}"
+AMBIGUOUS = f"""
+    select {NAME} {OWN_TABLES} and relreplident = 'f'
+        and c.oid not in (select indrelid from pg_index where indisprimary and indimmediate)
+        and exists (select {ATTRIBUTES} and not (attcollation in (0, 100) and (
+            atttypid = any ('{EXACT_TYPES}'::regtype[])
+            or atttypid = 'numeric'::regtype and atttypmod >= 0)))"""
+REFERENCES = """
+    select conrelid::regclass::text, confrelid::regclass::text from pg_constraint
+    where contype = 'f'"""
 SEQUENCES = f"select {NAME} {RELATIONS} and relkind = 'S' and not {OF_EXTENSION}"
 # Only an owner can publish a table, and a policy would hide rows.
 FORBIDDEN = f"""

@@ -177,6 +177,41 @@ def test_rows_arrive_that_replication_cannot_carry(move):
     assert ask(move.new, "select tgenabled from pg_trigger") == ["A"]
 
 
+def test_a_table_without_a_key_loses_the_row_that_the_source_has_deleted(move):
+    """The subscriber deletes the first row that counts as equal."""
+    pairs = {"citext": ("Ann", "ann"), "numeric": ("1.0", "1.00"), "interval": ("1 mon", "30 days")}
+    ask(move.old, "create extension citext")
+    for kind, (kept, deleted) in pairs.items():
+        ask(
+            move.old,
+            f"""create table of_{kind} (v {kind}); alter table of_{kind} replica identity full;
+            insert into of_{kind} values ('{kept}'), ('{deleted}')""",
+        )
+    assert move.run(source=move.old)["at_finish"] == []
+    for kind, (_, deleted) in pairs.items():
+        ask(move.old, f"delete from of_{kind} where v::text = '{deleted}'")
+    move.run("finish")
+    for kind, (kept, _) in pairs.items():
+        assert ask(move.new, f"select v::text from of_{kind}", user=move.name) == [kept]
+
+
+def test_a_truncation_that_reaches_a_table_without_a_key_does_not_end_the_import(move):
+    ask(
+        move.old,
+        """create table shops (id int primary key); create table kept (id int primary key);
+        create table orders (id int primary key, shop int references shops) partition by list (id);
+        create table orders_1 partition of orders default;
+        create table tags (of_order int references orders, of_kept int references kept);
+        insert into shops values (1); insert into orders values (1, 1)""",
+    )
+    move.run(source=move.old)
+    ask(move.old, "truncate shops cascade; insert into shops values (2)")
+    ask(move.old, "insert into kept values (3)")
+    late = move.run("finish", compares=True)["at_finish"]
+    assert late == ["public.orders_1", "public.shops", "public.tags"]
+    assert ask(move.new, "table shops union all table kept", user=move.name) == [2, 3]
+
+
 def test_all_obstacles_come_at_once_and_a_schema_can_be_left_out(move, monkeypatch):
     ask(
         move.old,
