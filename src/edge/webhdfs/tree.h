@@ -47,10 +47,13 @@ public:
     };
     enum class Extent : uint8_t { File, Folder };
 
-    Tree(edge::Gateway& gateway, edge::User user, const port::PeerIdentity& peer)
+    Tree(edge::Gateway& gateway, edge::User user, const port::PeerIdentity& peer,
+         std::span<const std::string> claimed_addresses)
         : gateway_(gateway),
           access_(std::move(user), peer, gateway.shard.clock().wall().millis() / 1000),
-          peer_(peer) {}
+          peer_(peer) {
+        access_.claimed_addresses = claimed_addresses;
+    }
 
     edge::Files& files() const { return edge::files_of(gateway_); }
     uint16_t application() const { return access_.user.application(); }
@@ -93,7 +96,7 @@ private:
     port::Task<Answered<>> remove_folder(const Place& place, bool is_recursive);
 
     edge::Gateway& gateway_;
-    const edge::Access access_;
+    edge::Access access_;
     std::map<std::string, edge::BucketSettings> settings_;
     const port::PeerIdentity& peer_;
 };
