@@ -53,7 +53,7 @@ function(batches out id level layer sources)
   set(${out} ${files} PARENT_SCOPE)
 endfunction()
 
-# Sets `out` to the units of a module's sources, at the levels that the arguments of module() ask for.
+# Sets `out` to the units of a module's sources, at the levels that module() was given.
 function(product_units out sources)
   set(default hot)
   set(units)

@@ -1,7 +1,7 @@
 # How far each unit is optimised, and the headers that are compiled once for all units of a layer.
 
-# `hot` code serves requests. `warm` code handles many bytes or events in the background. `cold` code
-# runs once for a command of an operator, and compiles in a third of the time without optimisation.
+# `hot` code serves requests. `warm` code handles many bytes or events in the background.
+# `cold` code runs once for a command of an operator, and compiles in a third of the time.
 set(OPTIONS_hot)
 set(OPTIONS_warm -O1)
 set(OPTIONS_cold -O0)

@@ -17,7 +17,7 @@
 #include "port/sync.h"
 #include "service/cluster/feature.h"
 #include "service/execute/execute.h"
-#include "service/node/identity/identity.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::node {
 
