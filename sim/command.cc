@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <optional>
 
-#include "proto/cli/parse.h"
+#include "proto/cli/command.h"
 #include "sim/mutants.h"
 #include "sim/scenarios.h"
 #include "sim/story.h"

@@ -5,7 +5,7 @@
 
 #include "base/prng.h"
 #include "proto/amqp/frame.h"
-#include "proto/amqp/properties.h"
+#include "proto/amqp/table.h"
 
 namespace asterias::load {
 namespace {

@@ -15,7 +15,7 @@ void run_atomic(Lab& lab);
 void run_two_phases(Lab& lab);
 void run_three_phases(Lab& lab);
 void run_snapshot(Lab& lab);
-// byzantine.cc
+// agreement.cc
 void run_byzantine(Lab& lab);
 // rules.cc
 void run_lost_update(Lab& lab);

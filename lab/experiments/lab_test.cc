@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/swim/swim.h"
-#include "lab/world/overlay.h"
+#include "lab/world/swarm.h"
 
 namespace asterias::lab {
 namespace {

@@ -6,7 +6,7 @@
 #include "core/dynamo/ring.h"
 #include "lab/experiments/experiments.h"
 #include "lab/protocols/lookup/router.h"
-#include "lab/world/overlay.h"
+#include "lab/world/swarm.h"
 
 namespace asterias::lab {
 namespace {

@@ -7,7 +7,7 @@
 #include "lab/experiments/experiments.h"
 #include "lab/protocols/gossip/views.h"
 #include "lab/protocols/lookup/router.h"
-#include "lab/world/overlay.h"
+#include "lab/world/swarm.h"
 
 namespace asterias::lab {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/replay/recording.h"
+#include "sim/replay/page.h"
 
 namespace asterias::lab {
 

@@ -1,5 +1,6 @@
 #include "sim/replay/page.h"
 
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
@@ -8,6 +9,8 @@
 
 namespace asterias::replay {
 namespace {
+
+uint64_t micros(Duration time) { return static_cast<uint64_t>(time / microseconds(1)); }
 
 std::string escaped(std::string_view text) {
     std::string out;
@@ -21,6 +24,34 @@ std::unexpected<Error> cannot_write(const std::string& path) {
 }
 
 }  // namespace
+
+Recording::Recording(std::string_view title, size_t members) : states_(members) {
+    add("run", {}, title, std::array{uint64_t{members}});
+}
+
+void Recording::message(const Flight& flight) {
+    if (++messages_ > kMessagesMax) return;
+    add(flight.lost ? "lost" : "sent", flight.sent, flight.kind,
+        std::array{flight.from, flight.to, micros(flight.arrived - flight.sent)});
+}
+
+void Recording::state(Duration at, uint64_t member, std::string_view state) {
+    if (states_.at(member - 1) == state) return;
+    states_[member - 1] = state;
+    add("state", at, state, std::array{member});
+}
+
+void Recording::cut(Duration at, std::span<const uint64_t> side) { add("cut", at, "", side); }
+
+void Recording::add(std::string_view type, Duration at, std::string_view text,
+                    std::span<const uint64_t> numbers) {
+    lines_ += std::string(type) + '\t' + std::to_string(micros(at)) + '\t';
+    for (const char c : text)
+        lines_ += c == '\n' || c == '\r' || c == '\t' ? ' ' : c;
+    for (const uint64_t number : numbers)
+        lines_ += '\t' + std::to_string(number);
+    lines_ += '\n';
+}
 
 Result<> check_page_path(const std::string& path) {
     const std::string ending = path.substr(std::min(path.rfind('.'), path.size()));

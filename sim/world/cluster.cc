@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "sim/world/frame_faults.h"
-#include "sim/world/programs/launcher.h"
+#include "sim/world/programs.h"
 
 namespace asterias::sim {
 namespace {

@@ -72,7 +72,7 @@ struct Sizes {
 struct ReplicaView;
 
 // One machine: what lies on its disk, and how its disk behaves now.
-// The two engines of a node (service/node/engines.h).
+// The two engines of a node (service/node/node.h).
 struct EngineImages {
     engine::MemImage main, bulk;
     bool has_bulk = false;

@@ -15,11 +15,11 @@
 #include "edge/site/route.h"
 #include "facet/ap/copy.h"
 #include "service/backup/service.h"
-#include "service/cluster/membership/leader_change.h"
+#include "service/cluster/membership/replica_change.h"
 #include "service/replica/apply/state.h"
 #include "service/site/driver.h"
-#include "sim/world/programs/launcher.h"
-#include "sim/world/stream/faulty_store.h"
+#include "sim/world/programs.h"
+#include "sim/world/stream/store_trial.h"
 #include "sim/world/talkers/registrar.h"
 
 namespace asterias::sim {

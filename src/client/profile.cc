@@ -5,7 +5,6 @@
 #include <cstdlib>
 #include <sys/stat.h>
 
-#include "client/console/private_file.h"
 #include "client/console/text_file.h"
 
 namespace asterias::app {

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "core/dynamo/counter.h"
+#include "core/dynamo/versions.h"
 
 namespace asterias::crdt {
 

@@ -1,17 +1,48 @@
 // sim/world/files/file_trial.h: clients that upload, abandon, copy, rename, delete and download
-// files through the streams of the gateways (`world trial=files`). Beside ledger.h, this must hold:
+// files through the streams of the gateways (`world trial=files`). Beside file_trial.h, this must
+// hold:
 // 1. A download returns the bytes of its object or fails, and no live object misses a chunk.
 // 2. When all files are deleted at the end, no record and no chunk is left.
 // 3. A restored moment has each of its objects with all chunks, and counts as a read of them.
 // A second bucket has versions, locks and lifecycle rules (version_clients.h).
 #pragma once
 
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/time.h"
 #include "edge/file/upload.h"
-#include "sim/world/files/ledger.h"
 #include "sim/world/files/version_clients.h"
 #include "sim/world/modes/trial.h"
 
 namespace asterias::sim {
+
+// What the clients of files have seen, and its judge.
+// 1. A read finds a write that was not refused, and that began before the read ended.
+// 2. It finds none that another acknowledged write had followed before the read began.
+// 3. An acknowledged upload has one arrival, a refused one has none, and no upload has two.
+struct FileLedger {
+    struct Write {
+        std::string key;
+        std::string etag;  // of this upload alone, or empty for a removal
+        Duration began{};
+        std::optional<Duration> acknowledged{};
+        bool is_refused = false;
+    };
+    struct Read {
+        std::string key;
+        std::string etag;  // empty if there was no object
+        Duration began{}, ended{};
+    };
+
+    // The first breach. `arrivals` has the ETag of each message in the queue.
+    std::optional<std::string> judge(const std::vector<std::string>& arrivals) const;
+
+    std::vector<Write> writes;
+    std::vector<Read> reads;
+};
 
 // The coroutines run on a node and end with its process. The trial and `files` outlive them.
 class FileTrial final : public Trial {

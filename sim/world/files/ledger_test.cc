@@ -1,6 +1,6 @@
-#include "sim/world/files/ledger.h"
-
 #include <gtest/gtest.h>
+
+#include "sim/world/files/file_trial.h"
 
 namespace asterias::sim {
 namespace {

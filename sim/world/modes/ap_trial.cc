@@ -4,7 +4,7 @@
 #include <set>
 #include <utility>
 
-#include "service/ap/absences.h"
+#include "service/ap/links.h"
 #include "service/ap/placement.h"
 
 namespace asterias::sim {

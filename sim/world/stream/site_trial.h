@@ -17,7 +17,7 @@
 #include <set>
 
 #include "sim/world/stream/stream_trial.h"
-#include "wire/admin/site.h"
+#include "wire/admin/status.h"
 
 namespace asterias::sim {
 

@@ -1,6 +1,6 @@
 #include "sim/world/talkers/registrar.h"
 
-#include "proto/dns/client.h"
+#include "proto/dns/message.h"
 #include "runtime/sim/world.h"
 #include "wire/errors/kinds.h"
 

@@ -1,7 +1,7 @@
 // sim/world/topics/epoch_member.h: a member of the group that uses the consumer protocol. It joins
 // under a new ID each time, and sometimes with the classic protocol, so the group migrates in both
 // directions. It is slow to give partitions up, and also commits for those that it has lost.
-// ownership.h judges the answers.
+// history.h judges the answers.
 #pragma once
 
 #include "sim/world/topics/kafka_client.h"

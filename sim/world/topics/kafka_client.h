@@ -10,7 +10,6 @@
 #include "sim/world/client.h"
 #include "sim/world/talkers/talker.h"
 #include "sim/world/topics/history.h"
-#include "sim/world/topics/ownership.h"
 
 namespace asterias::sim {
 

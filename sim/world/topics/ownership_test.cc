@@ -1,6 +1,6 @@
-#include "sim/world/topics/ownership.h"
-
 #include <gtest/gtest.h>
+
+#include "sim/world/topics/history.h"
 
 namespace asterias::sim {
 namespace {

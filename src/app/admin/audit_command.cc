@@ -11,7 +11,7 @@
 #include "client/console/text.h"
 #include "edge/shared/guard.h"
 #include "service/cluster/access.h"
-#include "wire/admin/users.h"
+#include "wire/admin/security.h"
 
 namespace asterias::app {
 namespace {

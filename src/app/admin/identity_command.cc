@@ -9,7 +9,7 @@
 #include "facet/rights/check.h"
 #include "port/sync.h"
 #include "service/cluster/access.h"
-#include "wire/admin/identity.h"
+#include "wire/admin/security.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {

@@ -1,16 +1,28 @@
-// app/admin/invocation.h: one run of an operator command in the command line.
-// Threading: one thread.
+// app/admin/invocation.h: one run of an operator command in the command line, and its replies as
+// text for people.
 #pragma once
 
 #include <functional>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "app/admin/command.h"
+#include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/doors.h"
 #include "client/operate.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
+
+// Replies as text for people. Pure.
+
+// Any reply: a line for each field, and a table for each array of objects.
+std::string generic_text(const json::Value& reply);
+
+// One run of an operator command in the command line.
+// Threading: one thread.
 
 // The parsed command line.
 struct AdminOptions {

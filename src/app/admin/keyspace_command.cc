@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "app/admin/check/dry_run.h"
+#include "app/admin/dry_run.h"
 #include "app/admin/key_names.h"
 #include "app/admin/keyspace_text.h"
 #include "base/units/units.h"

@@ -3,8 +3,8 @@
 #include <chrono>
 #include <cstdio>
 
-#include "app/admin/check/dry_run.h"
-#include "app/admin/printer.h"
+#include "app/admin/dry_run.h"
+#include "app/admin/invocation.h"
 #include "base/text.h"
 #include "client/console/text.h"
 #include "runtime/epoll/host.h"

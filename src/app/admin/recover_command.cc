@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "app/admin/invocation.h"
-#include "app/admin/printer.h"
 #include "base/text.h"
 #include "client/console/json_output.h"
 #include "service/cluster/services.h"

@@ -3,7 +3,7 @@
 
 #include "app/admin/command.h"
 #include "app/admin/key_names.h"
-#include "service/cluster/keyspaces/transactions.h"
+#include "service/cluster/keyspaces/usage.h"
 
 namespace asterias::app {
 namespace {

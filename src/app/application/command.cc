@@ -5,11 +5,10 @@
 
 #include "app/admin/invocation.h"
 #include "app/application/handlers.h"
-#include "app/application/plan.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
-#include "tool/sql/application.h"
+#include "tool/sql/sql.h"
 
 namespace asterias::app {
 namespace {

@@ -1,25 +1,76 @@
 #include "app/application/handlers.h"
 
+#include <string>
 #include <utility>
 
 #include "app/admin/access_key.h"
 #include "app/admin/administrator.h"
-#include "app/application/plan.h"
-#include "app/application/variables.h"
 #include "app/config/contradictions.h"
 #include "app/config/load.h"
+#include "app/config/settings.h"
+#include "base/result.h"
 #include "base/text.h"
 #include "core/users/application.h"
 #include "core/users/owners/grants.h"
 #include "edge/application/holdings.h"
 #include "edge/shared/guard.h"
 #include "edge/shared/users/sight.h"
+#include "facet/file/limits.def"
+#include "facet/queue/api.h"
+#include "port/co_try.h"
+#include "port/net.h"
 #include "port/sync.h"
 #include "runtime/epoll/password.h"
 #include "service/cluster/access.h"
+#include "wire/admin/nodes.h"
+#include "wire/json/writer.h"
+
+// The environment variables with which an application reaches a node.
+// Threading: pure functions.
+
+namespace asterias::config {
+struct Settings;
+}
+
+namespace asterias::app::application {
+
+// No member has a character that a URL would have to escape.
+struct Secrets {
+    std::string password, key_id, key_secret;
+};
+
+// Errors: InvalidArgument.
+Result<void> check_host(const std::string& host);
+// Returns the fields `variables`, and `closed_ports` with the settings whose ports have none.
+json::Object variables_of(const std::string& name, const Secrets& secrets,
+                          const config::Settings& settings, const std::string& host,
+                          bool needs_tls);
+
+}  // namespace asterias::app::application
 
 namespace asterias::app::application {
 namespace {
+
+using edge_application::AdminRunner, edge_application::Owner, edge_application::Words;
+
+// An application would own these things, and asterias app delete would delete them.
+port::Task<Result<Words>> things_of(AdminRunner& admin_runner, Owner owner) {
+    const auto found = CO_TRY(co_await edge_application::measure(admin_runner, owner));
+    Words things;
+    const auto host = co_await admin_runner.run(api::VhostGetMeta{owner.name});
+    if (!host && host.error().code != Errc::NotFound) co_return std::unexpected(host.error());
+    if (found.keys > 0) things.push_back("keys in the database " + std::to_string(owner.database));
+    if (host) things.push_back("the virtual host " + owner.name);
+    if (found.has_bucket) things.push_back("the bucket " + owner.name);
+    if (found.topics > 0)
+        things.push_back("the topics " + users::topic_prefix_of(owner.name) + "*");
+    co_return things;
+}
+
+std::string first_of(const Words& all) {
+    constexpr size_t kShown = 20;
+    return without_controls(join_first(all, kShown));
+}
 
 using edge_application::AdminRunner, edge_application::Holdings, edge_application::Owner;
 using Kind = users::Edit::Kind;
@@ -180,6 +231,99 @@ port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr acco
 }
 
 }  // namespace
+
+Result<void> check_host(const std::string& host) {
+    constexpr std::string_view kCharacters =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:";
+    const bool has_port = host.contains(':') && host.find(':') == host.rfind(':');
+    if (!has_port && host.find_first_not_of(kCharacters) == host.npos) return {};
+    return fail(Errc::InvalidArgument,
+                "--host takes a host name or an address, without a port and without brackets");
+}
+
+json::Object variables_of(const std::string& name, const Secrets& secrets,
+                          const config::Settings& settings, const std::string& host,
+                          bool needs_tls) {
+    const auto at = [&host](uint16_t number) { return port::Address{host, number}.describe(); };
+    const std::string scheme_end = needs_tls ? "s://" : "://";
+    const std::string login = scheme_end + name + ":" + secrets.password + "@";
+    json::Object all;
+    json::Array closed;
+    all.add("REDIS_URL", "redis" + login + at(settings.resp_port) + "/0");
+    if (const uint16_t number = settings.amqp.address.port)
+        all.add("AMQP_URL", "amqp" + login + at(number) + "/" + name);
+    else
+        closed.add("amqp-port");
+    if (const uint16_t number = settings.kafka.address.port)
+        all.add("KAFKA_BOOTSTRAP_SERVERS", at(number))
+            .add("KAFKA_SECURITY_PROTOCOL", needs_tls ? "SASL_SSL" : "SASL_PLAINTEXT")
+            .add("KAFKA_SASL_MECHANISM", "SCRAM-SHA-256")
+            .add("KAFKA_SASL_USERNAME", name)
+            .add("KAFKA_SASL_PASSWORD", secrets.password)
+            .add("KAFKA_TOPIC_PREFIX", users::topic_prefix_of(name));
+    else
+        closed.add("kafka-port");
+    if (const uint16_t number = settings.s3.address.port)
+        all.add("AWS_ENDPOINT_URL", "http" + scheme_end + at(number))
+            .add("AWS_ACCESS_KEY_ID", secrets.key_id)
+            .add("AWS_SECRET_ACCESS_KEY", secrets.key_secret)
+            .add("AWS_REGION", "us-east-1")
+            .add("AWS_DEFAULT_REGION", "us-east-1")
+            .add("S3_BUCKET", name);
+    else
+        closed.add("s3-port");
+    return json::Object().add("variables", all).add("closed_ports", closed);
+}
+
+port::Task<Result<Plan>> plan_creation(AdminRunner& admin_runner, const users::Table& table,
+                                       Owner owner, bool adopts) {
+    Plan plan{.grants = grants_of(table, owner)};
+    const auto others = CO_TRY(co_await edge_application::other_buckets(admin_runner, owner.name));
+    if (others.count >= file::kBucketsMax)
+        plan.obstacles.emplace_back(
+            "the cluster has no room for another bucket; delete one (file-buckets-max)");
+    if (adopts) co_return plan;
+    // The patterns of an application would match these jobs and services of the cluster. Earlier
+    // versions allowed both names, so such applications stay valid, and may be adopted again.
+    if (owner.name == "sql-import" || owner.name == "consul")
+        plan.obstacles.push_back("the name " + owner.name + " is reserved; choose another");
+    const Words things = CO_TRY(co_await things_of(admin_runner, owner));
+    if (!things.empty())
+        plan.obstacles.push_back(
+            "the cluster already has " + first_of(things) +
+            "; choose another name, or add --adopt to give them to the application");
+    if (!plan.grants.empty())
+        plan.obstacles.push_back("other users would reach the application's data by " +
+                                 first_of(plan.grants) +
+                                 "; remove these rights, or add --adopt to keep them");
+    if (!others.grants.empty())
+        plan.obstacles.push_back("the application would reach other data by " +
+                                 first_of(others.grants) +
+                                 "; remove its name there, or add --adopt to allow that");
+    co_return plan;
+}
+
+// A measurement reaches the groups that the deletion needs. A policy may deny it, but is deleted.
+port::Task<Result<Plan>> plan_deletion(AdminRunner& admin_runner, const users::Table& table,
+                                       Owner owner, WallTime now) {
+    Plan plan{.grants = grants_of(table, owner)};
+    const auto locked = co_await edge_application::locked_files(admin_runner, owner.name, now);
+    const auto found = co_await edge_application::measure(admin_runner, owner);
+    if (locked) plan.obstacles = *locked;
+    if (!locked || (!found && found.error().code == Errc::Unavailable))
+        plan.obstacles.push_back("some of its data cannot be reached now: " +
+                                 (locked ? found.error() : locked.error()).context +
+                                 ". Run asterias why");
+    co_return plan;
+}
+
+Words grants_of(users::Table table, const Owner& owner) {
+    return users::revoke_grants(table, owner.name, owner.database);
+}
+
+std::string refusal_of(const Words& obstacles) {
+    return admin::Plan{.obstacles = obstacles}.verdict().error().context;
+}
 
 // A page ends after a few seconds, because each application takes several commands.
 AdminReply list(const AdminTarget& target, const Arguments& arguments) {

@@ -3,8 +3,27 @@
 #pragma once
 
 #include "app/admin/command.h"
+#include "core/users/users.h"
+#include "edge/application/holdings.h"
 
 namespace asterias::app::application {
+
+// The checks before the creation or the deletion of an application. They change nothing. Errors:
+// those of AdminRunner. Threading: shard 0. The references outlive each task.
+struct Plan {
+    std::vector<std::string> obstacles{};  // each is a sentence with its way out
+    std::vector<std::string> grants{};     // those of core/users/owners/grants.h
+};
+
+port::Task<Result<Plan>> plan_creation(edge_application::AdminRunner& admin_runner,
+                                       const users::Table& table, edge_application::Owner owner,
+                                       bool adopts);
+port::Task<Result<Plan>> plan_deletion(edge_application::AdminRunner& admin_runner,
+                                       const users::Table& table, edge_application::Owner owner,
+                                       WallTime now);
+std::vector<std::string> grants_of(users::Table table, const edge_application::Owner& owner);
+// Requires: there is an obstacle.
+std::string refusal_of(const std::vector<std::string>& obstacles);
 
 AdminReply list(const AdminTarget& target, const Arguments& arguments);
 // Returns the obstacles to the application in the parameter `create` or `delete`.

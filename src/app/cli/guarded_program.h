@@ -15,6 +15,27 @@
 
 namespace asterias::app {
 
+// All that a child process needs to become a program, prepared before fork().
+
+inline constexpr int kNotExecutable = 126, kNotFound = 127;  // exit codes, as those of a shell
+
+class Launch {
+public:
+    // `command` outlives this. `variables` are added to the environment, as NAME=VALUE.
+    Launch(const std::vector<std::string>& command, std::vector<std::string> variables);
+    Launch(const Launch&) = delete;
+
+    // Runs in the child, and calls only what is safe behind fork(). The program is killed when the
+    // thread that has forked ends.
+    [[noreturn]] void become(pid_t parent) const;
+
+    const std::string failure;  // begins the line that says why the program does not start
+
+private:
+    const std::vector<std::string> variables_;
+    const std::vector<char*> words_, environment_;
+};
+
 // Unlike the steady clock, it goes on while the machine sleeps.
 Duration uptime();
 

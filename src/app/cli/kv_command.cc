@@ -5,8 +5,8 @@
 
 #include "app/cli/commands.h"
 #include "client/console/json_output.h"
-#include "client/console/private_file.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "client/keys.h"
 #include "client/link.h"
 

@@ -8,7 +8,7 @@
 #include "client/console/text.h"
 #include "client/link.h"
 #include "client/options.h"
-#include "proto/trace/carrier.h"
+#include "proto/trace/context.h"
 
 namespace asterias::app {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <gtest/gtest.h>
 
-#include "edge/http/members.h"
+#include "edge/http/route.h"
 #include "facet/all/tables.h"
-#include "proto/cli/parse.h"
+#include "proto/cli/command.h"
 
 namespace asterias::app::port_operation_test {
 

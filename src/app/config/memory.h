@@ -3,10 +3,28 @@
 #pragma once
 
 #include <cstdint>
-
-#include "app/config/cgroups.h"
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
 
 namespace asterias::app {
+
+// The control groups that limit this process.
+
+// The content of a file; nothing if it cannot be read.
+using ReadFile = std::function<std::optional<std::string>(const std::string& path)>;
+std::optional<std::string> read_system_file(const std::string& path);
+
+struct ControlGroup {
+    std::string directory;
+    bool is_version_2 = false;
+};
+
+// The groups that the process is in and those above them, of version 2 and of this controller of
+// version 1. A container may see only its own group, and that at the root.
+std::vector<ControlGroup> control_groups(const ReadFile& read, std::string_view controller);
 
 // The least limit of the control groups that the process is in (version 2 or 1) and of those above
 // them, or `machine` bytes if there is none below that.

@@ -9,7 +9,7 @@
 #include "base/ascii.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
-#include "client/files/digest.h"
+#include "client/files/files.h"
 #include "client/files/local_file.h"
 #include "client/files/progress.h"
 #include "wire/errors/kinds.h"

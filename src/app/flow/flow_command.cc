@@ -1,22 +1,75 @@
-// asterias flow: starts runs from TOML files, waits for them, and changes them.
+// The command `asterias flow`: its options, its operations over the Redis port of any node, and
+// runs as text for people.
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
+#include <optional>
+#include <string>
 
+#include "app/cli/port_operation.h"
 #include "app/config/toml_document.h"
-#include "app/flow/commands.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/text_file.h"
 #include "client/link.h"
+#include "client/options.h"
 #include "facet/flow/definition.h"
 #include "facet/flow/requests.h"
 #include "proto/trace/context.h"
 #include "runtime/epoll/tls/certificates.h"
 #include "wire/json/document.h"
+#include "wire/json/json.h"
 
 namespace asterias::app {
+
+// Asterias flow, over the Redis port of any node.
+struct FlowOptions {
+    // check | start | run | wait | show | list | signal | cancel | retry | skip | delete
+    std::string op;
+    AccessOptions access;
+    std::string file;  // `-` is standard input
+    PortValues values;
+    std::string name, id;  // identify the workflow run; run_flow() sets them
+    double timeout_s = 0;  // how long to wait for the run, or 0 for no limit
+    uint64_t limit = 50;
+    bool json = false;
+};
+// Returns kCheckFailed if the run does not exist, if its state does not allow the change, or if an
+// awaited run ends up compensated (rolled back) or stuck.
+int run_flow(const FlowOptions& options);
+
+// Returns the server command that the operation sends. Requires: the operation is not `check`.
+const grammar::Command& flow_command_of(const std::string& op);
+
+// These format the documents that FLOW.SHOW and FLOW.LIST return.
+std::string flow_run_text(const json::Value& run, bool with_history);
+std::string flow_list_text(const std::vector<json::Value>& runs);
+
 namespace {
+
+constexpr size_t kDetailColumns = 100;
+
+std::string action_text(const json::Value& action) {
+    const std::string target = action.string("target");
+    return action.string("kind") + (target.empty() ? "" : " " + target);
+}
+
+std::string detail_text(const json::Value& action) {
+    if (const std::string error = action.string("error"); !error.empty()) return error;
+    if (!action.has("result"))
+        return action.has("status") ? "status " + action.string("status") : "";
+    return cut(json::document_of(action["result"]), kDetailColumns);
+}
+
+std::string history_text(const json::Value& run) {
+    std::vector<std::vector<std::string>> rows{{"after", "step", "event", "detail"}};
+    for (const json::Value& event : run.array("history"))
+        rows.push_back(
+            {std::to_string(event.number("at_ms") - run.number("started_ms")) + " ms",
+             event.string("step") + (event.boolean("compensation") ? " (compensation)" : ""),
+             event.string("event"), event.string("detail")});
+    return table_text(rows);
+}
 
 using FlowClock = std::chrono::steady_clock;
 
@@ -209,6 +262,47 @@ int check_flow_file(const FlowOptions& options, const Caller& caller) {
 
 }  // namespace
 
+// Runs of flows as text for people.
+
+// Needs no escaping: the store has escaped control characters in errors, and names have none.
+std::string flow_run_text(const json::Value& run, bool with_history) {
+    const std::string which = run.string("name") + " " + run.string("id");
+    const std::string error = run.string("error");
+    std::string text = "The run " + which + " is " + run.string("state") +
+                       (error.empty() ? "." : ", because of: " + error) + "\n";
+    std::vector<std::vector<std::string>> rows{{"step", "action", "state", "result or error"}};
+    for (const json::Value& step : run.array("steps")) {
+        rows.push_back(
+            {step.string("name"), action_text(step), step.string("state"), detail_text(step)});
+        if (const json::Value& other = step["compensation"]; other.has("failures"))
+            rows.push_back(
+                {"  compensation", action_text(other), other.string("state"), detail_text(other)});
+    }
+    text += table_text(rows);
+    if (with_history)
+        text += "\n" + run.string("user") + " started it at " + utc_text(run.number("started_ms")) +
+                (run.has("input") ? " with " + cut(json::document_of(run["input"]), kDetailColumns)
+                                  : "") +
+                "\n" + history_text(run);
+    if (run.string("state") != "stuck") return text;
+    return text +
+           "Remove the cause, and run asterias flow retry with this name and ID. If you have "
+           "undone the step by hand, run asterias flow skip.\n";
+}
+
+std::string flow_list_text(const std::vector<json::Value>& runs) {
+    if (runs.empty()) return "There are no such runs.\n";
+    std::vector<std::vector<std::string>> rows{{"name", "id", "state", "started", "detail"}};
+    for (const json::Value& run : runs)
+        rows.push_back(
+            {run.string("name"), run.string("id"), run.string("state"),
+             utc_text(run.number("started_ms")),
+             cut(run.string(run.string("error").empty() ? "call" : "error"), kDetailColumns / 2)});
+    return table_text(rows);
+}
+
+// asterias flow: starts runs from TOML files, waits for them, and changes them.
+
 const grammar::Command& flow_command_of(const std::string& op) {
     const resp::CommandSpec* spec = resp::find_command("flow." + (op == "run" ? "start" : op));
     return grammar::find(flow::command_table(), spec->id);
@@ -223,6 +317,42 @@ int run_flow(const FlowOptions& given) {
     if (!words) return caller.fail(kUsage, words.error().context);
     auto link = RetryingLink::open(options.access, caller);
     return link ? FlowCommand(options, caller, *link).run(*words) : link.error();
+}
+
+// The options of asterias flow.
+
+void declare_flow(cli::Command& command) {
+    auto& given = command.state<FlowOptions>();
+    const auto add = [&](const std::string& name, const char* what, const char* example) {
+        auto& op = command.add(name, what, "Example: asterias flow " + name + " " + example);
+        if (name == "check" || name == "start" || name == "run")
+            op.option("file", given.file, "TOML file, or - for standard input").required();
+        if (name != "check") add_arguments(op, flow_command_of(name), given.values);
+        op.json(given.json);
+        if (name != "check") add_node_options(op, given.access);
+        op.run = [&] {
+            given.op = op.name;
+            return run_flow(given);
+        };
+        return &op;
+    };
+    add("check", "Check the definition of a flow for errors", "order.toml");
+    add("start", "Start a run, and print its ID", "order.toml --input @order.json");
+    auto* run = add("run", "Start a run and wait; exit code 4 unless it completes", "order.toml");
+    auto* wait = add("wait", "Wait for a run; exit code 4 unless it completes", "order 7");
+    for (cli::Command* op : {run, wait})
+        op->option("--timeout", given.timeout_s, "Seconds to wait; by default, there is no limit")
+            .seconds(0.001, 1e8);
+    add("show", "Show a run with its steps and its history", "order 7");
+    auto* list = add("list", "List runs, the newest first", "--state stuck");
+    list->option("--limit", given.limit, "Maximum number of runs to list")
+        .shows_default()
+        .range(1, 1'000'000);
+    add("signal", "Send a signal to a run", "order 7 approved --data true");
+    add("cancel", "Stop a run, and compensate its steps", "order 7");
+    add("retry", "Try stuck compensations again", "order 7");
+    add("skip", "Skip stuck compensations, and continue", "order 7");
+    add("delete", "Delete a run that has ended", "order 7");
 }
 
 }  // namespace asterias::app

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "proto/cli/parse.h"
+#include "proto/cli/command.h"
 
 namespace asterias::app {
 

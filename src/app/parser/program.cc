@@ -9,7 +9,7 @@
 #include "app/parser/help.h"
 #include "base/check.h"
 #include "client/console/version.h"
-#include "proto/cli/parse.h"
+#include "proto/cli/command.h"
 
 namespace asterias::app {
 namespace {

@@ -1,5 +1,5 @@
 // The options of asterias init, serve, config and check-config.
-#include "app/admin/secure/options.h"
+#include "app/admin/secure_options.h"
 #include "app/config/settings.h"
 #include "app/server/serve.h"
 #include "proto/cli/command.h"

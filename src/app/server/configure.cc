@@ -13,8 +13,8 @@
 
 #include "app/config/cluster.h"
 #include "app/config/identity_file.h"
-#include "app/server/keys/master_keys.h"
-#include "app/server/machine/shard_count.h"
+#include "app/server/keys/key_files.h"
+#include "app/server/machine.h"
 #include "app/server/protection.h"
 #include "client/console/json_output.h"
 #include "client/console/text_file.h"

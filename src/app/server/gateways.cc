@@ -1,10 +1,9 @@
 #include "app/server/gateways.h"
 
 #include "app/admin/all/table.h"
-#include "app/server/brokers.h"
+#include "app/server/cluster_layout.h"
 #include "app/server/ingress/balancers.h"
 #include "app/server/jobs.h"
-#include "app/server/layout.h"
 #include "app/server/limits.def"
 #include "app/server/process.h"
 #include "base/text.h"

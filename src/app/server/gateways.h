@@ -7,12 +7,11 @@
 #include <vector>
 
 #include "app/config/load.h"
+#include "app/server/census.h"
 #include "app/server/ingress/access_log_file.h"
-#include "app/server/machine/descriptors.h"
-#include "app/server/management/census.h"
+#include "app/server/machine.h"
 #include "app/server/parameters.h"
 #include "app/server/records.h"
-#include "app/server/users/client_lister.h"
 #include "edge/all/doors.h"
 #include "edge/shared/gateway.h"
 #include "edge/sql/wal.h"

@@ -1,7 +1,7 @@
 #include "app/server/packed_values.h"
 
 #include "core/store/record.h"
-#include "facet/chunk/inventory.h"
+#include "facet/chunk/calls.h"
 #include "facet/topic/records.h"
 
 namespace asterias::app {

@@ -1,12 +1,245 @@
 // asterias site: pairs a cluster with a standby site, shows its lag, and switches their roles.
+#include <cstdio>
+#include <iostream>
+#include <unistd.h>
+
 #include "app/admin/administrator.h"
-#include "app/admin/check/dry_run.h"
-#include "app/site/operator.h"
-#include "core/stream/codec.h"
+#include "app/admin/dry_run.h"
+#include "app/admin/invocation.h"
+#include "base/text.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/console/text_file.h"
+#include "core/site/limits.def"
+#include "core/site/phase.h"
+#include "core/stream/types.h"
 #include "service/site/driver.h"
+#include "tool/sql/founding.h"
+#include "tool/sql/revive.h"
+#include "wire/admin/status.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
+
+// What `asterias site` does in the command line. Threading: one thread.
+
+void print_site(const json::Value& reply, const Arguments& arguments);
+// For `site invite` and `site set`, which read the file of --ca-file.
+int run_site_places(Invocation& call);
+int run_site_promote(Invocation& call);
+int run_site_follow(Invocation& call);
+
 namespace {
+
+using admin::Site;
+using site::Phase;
+
+constexpr Duration kSiteLook = milliseconds(50);
+constexpr size_t kAuthorityBytesMost = size_t{32} * 1024;
+
+bool is_in(const Site& status, Phase phase) { return status.phase == word_of(phase); }
+
+std::string lag_text(const Site& status) {
+    if (!status.lag_ms)
+        return "no complete copy yet; " + size_text(status.copied_bytes) + " copied, " +
+               count_text(status.groups_to_copy, "group") + " left";
+    return std::to_string(*status.lag_ms) + " ms; it has all writes up to " +
+           utc_text(static_cast<uint64_t>(status.moment_ms.value_or(0)));
+}
+
+std::string peer_text(const admin::SitePeer& peer) {
+    std::string where = join_text(peer.addresses, ",");
+    if (peer.answers) return where + " (" + peer.phase.value_or("answers") + ")";
+    if (!peer.silent_ms) return where;
+    return where + ", no answer for " + std::to_string(*peer.silent_ms / 1000) + " s" +
+           (peer.error ? " (" + *peer.error + ")" : "");
+}
+
+std::string site_text(const Site& status) {
+    if (!status.peer && is_in(status, Phase::Serving))
+        return status.invites
+                   ? "This cluster waits for the standby that has its token.\n"
+                   : "This cluster has no second site. To add one, run asterias site invite\n";
+    std::vector<std::vector<std::string>> rows{{"role", status.role + " (" + status.phase + ")"},
+                                               {"promotions", std::to_string(status.epoch)}};
+    if (status.peer) rows.push_back({"other site", peer_text(*status.peer)});
+    if (is_in(status, Phase::Following) ||
+        (status.peer && status.peer->phase == word_of(Phase::Following)))
+        rows.push_back({"lag of the standby", lag_text(status)});
+    if (status.wants_switch) rows.push_back({"switch", "in progress"});
+    if (status.switch_failure) rows.push_back({"last switch", *status.switch_failure});
+    if (status.waits_for) rows.push_back({"waits for", *status.waits_for});
+    if (status.peer_may_write) rows.push_back({"warning", "the old primary may still take writes"});
+    if (status.diverged) rows.push_back({"warning", "the sites have different histories"});
+    if (status.lacks_schedule)
+        rows.push_back({"backups", "only the other site has a schedule, which rests at a standby"});
+    return table_text(rows);
+}
+
+std::expected<Site, int> ask_site(Invocation& call) {
+    return admin::from_text<Site>(TRY(call.ask(Arguments())));
+}
+
+std::expected<void, int> confirm_loss(const Invocation& call, const std::string& loss) {
+    if (call.arguments.flag("yes")) return {};
+    if (call.caller.json || ::isatty(STDIN_FILENO) != 1)
+        return std::unexpected(
+            call.caller.fail(kUsage, "nothing was changed. " + loss + " To confirm, add --yes"));
+    std::fprintf(stderr, "%s\nTo confirm, type yes: ", loss.c_str());
+    std::string typed;
+    std::getline(std::cin, typed);
+    if (typed == "yes") return {};
+    return std::unexpected(call.caller.fail(kRefused, "nothing was changed"));
+}
+
+// Polls until the site is in `goal`, and reports what it waits for meanwhile.
+std::expected<Site, int> await_phase(Invocation& call, Phase goal) {
+    Site status;
+    std::string reported;
+    const auto judge = [&](const json::Value& reply) -> std::optional<int> {
+        status = admin::from_json<Site>(reply);
+        if (is_in(status, goal)) return kDone;
+        if (is_in(status, Phase::Following) && !status.wants_switch && status.switch_failure)
+            return call.caller.fail(
+                kFailed, "the sites keep their roles, because " + *status.switch_failure);
+        if (status.waits_for && std::exchange(reported, *status.waits_for) != *status.waits_for)
+            call.caller.tell("waiting: " + reported);
+        return std::nullopt;
+    };
+    const auto ended = call.follow(Arguments(), {.pause = kSiteLook}, judge);
+    if (!ended)
+        return std::unexpected(call.caller.fail(
+            ended.error().exit_code,
+            ended.error().why + ". The change goes on. Run the command again to follow it"));
+    if (*ended != kDone) return std::unexpected(*ended);
+    return status;
+}
+
+std::expected<stream::Moment, int> ask_promoted_moment(Invocation& call) {
+    Arguments query;
+    query.values["op"] = "moment";
+    const std::string body = TRY(call.body_of(call.submit(query)));
+    const auto bytes = json::from_base64(json::parse_or_null(body).string("moment"));
+    auto moment = stream::decode<stream::Moment>(Bytes::copy(bytes.value_or("")));
+    if (!moment) return std::unexpected(call.caller.fail(kFailed, moment.error().context));
+    return std::move(*moment);
+}
+
+// A switch stops PostgreSQL at the primary, so this site has to be able to start it. An operator
+// who may not see the servers can still switch.
+void check_postgres(const Invocation& call, admin::Plan& plan) {
+    const Caller caller{call.caller.command, call.caller.flag, false};
+    AccessOptions access;
+    access.nodes = call.address().describe();
+    auto jobs = JobClient::make(access, caller);
+    if (!jobs) return;
+    sql::Site here(std::move(*jobs), caller);
+    const auto servers = here.try_servers();
+    // A standby refuses to create the keyspace of the names, without which there is no server.
+    if (!servers && errors::is(servers.error().context, errors::ReadOnly)) return;
+    if (!servers) return caller.tell("PostgreSQL was not checked: " + servers.error().context);
+    std::vector<std::string> names;
+    for (const sql::Server& server : servers->all()) {
+        if (server.is_dropped()) continue;
+        names.push_back(server.name);
+        if (const auto bases = here.backups(server.name); bases && bases->empty())
+            plan.obstacles.push_back("the PostgreSQL server " + server.name +
+                                     " has no base backup here yet. Run asterias sql backup " +
+                                     server.name + " at the primary, or add --allow-missing");
+    }
+    if (names.empty()) return;
+    plan.steps.push_back("move these PostgreSQL servers here: " + join_text(names, ", "));
+    const auto nodes = here.nodes();
+    if (const std::string lack = nodes ? sql::lack_of_nodes(*nodes) : ""; !lack.empty())
+        plan.obstacles.push_back("this site cannot run PostgreSQL, because " + lack +
+                                 ", or add --allow-missing");
+}
+
+std::expected<void, int> check_promotion(Invocation& call, const Site& status, bool was_primary) {
+    if (was_primary)
+        return pass_plan(
+            call,
+            {.steps = {"start the PostgreSQL servers that the last promotion has not started"}});
+    admin::Plan plan = TRY(ask_plan(call, "promote", {"force", "allow_missing"}));
+    // A standby answers no read before it shows a moment.
+    if (is_in(status, Phase::Following) && status.lag_ms && !status.wants_switch &&
+        !call.arguments.flag("force") && !call.arguments.flag("allow_missing"))
+        check_postgres(call, plan);
+    return pass_plan(call, plan);
+}
+
+std::expected<int, int> promote_site(Invocation& call) {
+    TRY(call.learn_nodes());
+    Site status = TRY(ask_site(call));
+    const bool was_primary = is_in(status, Phase::Serving) && status.epoch > 0;
+    const bool force = call.arguments.flag("force");
+    if (!force || call.arguments.flag("dry_run")) TRY(check_promotion(call, status, was_primary));
+    if (force && is_in(status, Phase::Following))
+        TRY(confirm_loss(call,
+                         "The primary's writes after " +
+                             (status.moment_ms ? utc_text(static_cast<uint64_t>(*status.moment_ms))
+                                               : "the last moment of this standby") +
+                             " will be lost."));
+    if (const int64_t lag_ms = status.lag_ms.value_or(0); !force && !status.wants_switch &&
+                                                          is_in(status, Phase::Following) &&
+                                                          milliseconds(lag_ms) > site::kSilenceMax)
+        call.caller.tell("the standby is " + std::to_string(lag_ms / 1000) +
+                         " s behind, and no site takes writes until it has caught up. asterias "
+                         "site cancel calls the switch off");
+    if (!was_primary) {
+        TRY(call.ask());
+        status = TRY(await_phase(call, Phase::Serving));
+    }
+    const stream::Moment moment = TRY(ask_promoted_moment(call));
+    if (!call.caller.json) {
+        const std::string time = utc_text(static_cast<uint64_t>(moment.label_ms));
+        std::printf(was_primary ? "This site is the primary already, since %s.\n"
+                                : "This site is the primary. It has all writes up to %s.\n",
+                    time.c_str());
+        if (status.peer_may_write)
+            std::puts("The old primary may still take writes. Keep clients away from it.");
+        if (status.lacks_schedule)
+            std::puts("This site has no scheduled backups. Run asterias backup schedule here.");
+        std::fflush(stdout);
+    }
+    AccessOptions access;
+    access.nodes = call.address().describe();
+    const auto servers = sql::revive(access, call.caller, moment.wal);
+    if (!servers) {
+        call.caller.tell("PostgreSQL does not run yet. Run asterias site promote again");
+        return servers.error();
+    }
+    if (call.caller.json)
+        print_json(to_json(status)
+                       .add("promoted_at_ms", moment.label_ms)
+                       .add("sql_servers", json::Array::of(*servers)));
+    else if (!servers->empty())
+        std::printf("PostgreSQL runs again: %s.\n", join_text(*servers, ", ").c_str());
+    return kDone;
+}
+
+std::expected<int, int> follow_site(Invocation& call) {
+    if (call.arguments.flag("dry_run")) return run_check(call, {});
+    if (!call.arguments.flag("discard"))
+        return call.caller.fail(kUsage,
+                                "this deletes all data of this site, and copies that of the other "
+                                "site. Writes that only this site has are lost. Add --discard");
+    TRY(call.learn_nodes());
+    const Site before = TRY(ask_site(call));
+    if (before.role == "fenced" || (before.role == "standby" && before.diverged))
+        TRY(confirm_loss(call, "Writes that only this site has will be lost."));
+    TRY(call.ask());
+    const Site status = TRY(await_phase(call, Phase::Following));
+    if (call.caller.json)
+        print_json(to_json(status));
+    else
+        std::puts("This site is a standby. asterias site shows how far its copy is.");
+    return kDone;
+}
+
+int exit_code_in(const std::expected<int, int>& outcome) {
+    return outcome ? *outcome : outcome.error();
+}
 
 Result<site::Driver::Places> places_in(const Arguments& arguments) {
     site::Driver::Places places{.authority = arguments.text("ca")};
@@ -150,6 +383,40 @@ std::vector<Operation> switching_operations() {
 }
 
 }  // namespace
+
+void print_site(const json::Value& reply, const Arguments&) {
+    std::fputs(site_text(admin::from_json<Site>(reply)).c_str(), stdout);
+}
+
+int run_site_places(Invocation& call) {
+    if (const std::string path = call.arguments.text("ca_file"); !path.empty()) {
+        std::string pem = read_text_file(path).value_or("");
+        if (pem.size() > kAuthorityBytesMost || !pem.contains("BEGIN CERTIFICATE") ||
+            pem.contains("PRIVATE KEY"))
+            return call.caller.fail(kUsage,
+                                    "--ca-file takes a readable PEM file of up to 32 KiB "
+                                    "that has certificates and no key, not " +
+                                        path);
+        call.arguments.values["ca"] = std::move(pem);
+    }
+    const auto body = call.ask();
+    if (!body) return body.error();
+    const json::Value reply = json::parse_or_null(*body);
+    if (call.caller.json) {
+        std::fputs(body->c_str(), stdout);
+    } else if (reply.has("token")) {
+        call.caller.tell(
+            "at the other site, run asterias init --standby TOKEN. Keep the token "
+            "secret, because it gives a copy of all data");
+        std::puts(reply.string("token").c_str());
+    } else {
+        print_site(reply, call.arguments);
+    }
+    return kDone;
+}
+
+int run_site_promote(Invocation& call) { return exit_code_in(promote_site(call)); }
+int run_site_follow(Invocation& call) { return exit_code_in(follow_site(call)); }
 
 AdminCommand site_command() {
     AdminCommand command{

@@ -1,16 +1,88 @@
 // Makes the words of the command, and runs the operations that are one change.
+#include "app/topic/command.h"
+
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdio>
+#include <thread>
 
-#include "app/topic/operations.h"
-#include "app/topic/session.h"
+#include "app/cli/port_operation.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/reply_map.h"
+#include "facet/topic_commands/requests.h"
 
 namespace asterias::app {
+
+// `asterias topic`, over the Redis port of any node.
+
+// Returns kCheckFailed if the topic, the partition or the records do not exist.
+int run_topic(const PortOptions& options);
+
 namespace {
+
+using Surveyed = std::expected<std::vector<resp::Value>, int>;
+
+constexpr size_t kTopicPage = 1000, kGroupPage = 6;  // a consumer group may have 10,000 partitions
+
+Surveyed all_rows(TopicSession& session, size_t count) {
+    const auto ask = [&session](const auto& words) { return session.ask(words, Effect::Reads); };
+    return TRY(all_pages(session.words, "name", count, ask)).items;
+}
+
+// With --rates, reads twice and adds to each row `per_second`, the growth rate of `counter`.
+Surveyed with_rates(const TopicSession& session, const char* identity, const char* counter,
+                    const std::function<Surveyed()>& read) {
+    Surveyed rows = read();
+    if (!rows || !session.has("--rates")) return rows;
+    std::map<std::string, int64_t> before;
+    for (const resp::Value& row : *rows)
+        before[text_in(row, identity)] = part_of(row, counter).integer;
+    const auto began = std::chrono::steady_clock::now();
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+    if (rows = read(); !rows) return rows;
+    const std::chrono::duration<double> spent = std::chrono::steady_clock::now() - began;
+    for (resp::Value& row : *rows) {
+        const int64_t added = part_of(row, counter).integer - before[text_in(row, identity)];
+        row.items.push_back({.kind = resp::ValueKind::Bulk, .text = Bytes::literal("per_second")});
+        row.items.push_back(
+            {.kind = resp::ValueKind::Integer,
+             .integer = std::llround(std::max(static_cast<double>(added), 0.0) / spent.count())});
+    }
+    return rows;
+}
+
+std::string topic_cell_of(const resp::Value& map, const std::string& field) {
+    const resp::Value& value = part_of(map, field);
+    if (value.is_null()) return "-";
+    return field == "bytes" ? size_text(static_cast<uint64_t>(value.integer))
+                            : shown(text_in(map, field));
+}
+
+void print_rows(const TopicSession& session, std::vector<std::string> fields,
+                const std::vector<resp::Value>& maps) {
+    if (session.has("--rates")) fields.emplace_back("per_second");
+    std::vector<std::vector<std::string>> rows{fields};
+    for (const resp::Value& map : maps) {
+        rows.emplace_back();
+        for (const std::string& field : fields)
+            rows.back().push_back(topic_cell_of(map, field));
+    }
+    std::fputs(table_text(rows).c_str(), stdout);
+}
+
+int print_list(const TopicSession& session, const char* what, std::vector<std::string> fields,
+               const Surveyed& rows) {
+    if (!rows) return rows.error();
+    if (session.options.json)
+        print_json(json::Object().add(what, json::Array::of(*rows, topic_object_in)));
+    else if (rows->empty())
+        std::printf("There are no %s.\n", what);
+    else
+        print_rows(session, std::move(fields), *rows);
+    return kDone;
+}
 
 std::unexpected<Error> wrong_use(std::string why) {
     return fail(Errc::InvalidArgument, std::move(why));
@@ -100,7 +172,110 @@ json::Object header_object_in(const resp::Value& name, const resp::Value& value)
     return header;
 }
 
+using resp::CommandId;
+
+// clang-format off
+constexpr PortOperation kTopicOperations[] = {
+    {CommandId::TopicCreate, "Create a topic",
+     "Example: asterias topic create orders --partitions 6 --retention 30d\n"
+     "Example: asterias topic create changes --from-keyspace shop"},
+    {CommandId::TopicAppend, "Add a record, or one for each line of standard input",
+     "Example: asterias topic append orders 'paid 7' --key customer-3\n"
+     "Example: asterias topic append visits --lines < access.log"},
+    {CommandId::TopicRead, "Print records; exit code 4 if there is none",
+     "Each line has the partition, the offset, the key and the value of a record.\n"
+     "With --group, the offsets of the printed records are committed.\n"
+     "Example: asterias topic read orders --last 10\n"
+     "Example: asterias topic read orders --since 1h --values\n"
+     "Example: asterias topic read orders --group mailer --follow"},
+    {CommandId::TopicList, "List the topics with their size", "Example: asterias topic list --rates"},
+    {CommandId::TopicInfo, "Show the settings and the partitions of a topic",
+     "Example: asterias topic describe orders --rates"},
+    {CommandId::TopicGroups, "Show the consumer groups of a topic with their lag",
+     "Example: asterias topic groups orders\n"
+     "Example: asterias topic groups orders --group mailer"},
+    {CommandId::TopicReset, "Move the offsets of a consumer group that has no members",
+     "Example: asterias topic reset orders mailer --to earliest\n"
+     "Example: asterias topic reset orders mailer --since 2h"},
+    {CommandId::TopicForget, "Delete the offsets that a consumer group has for a topic",
+     "Example: asterias topic forget orders mailer"},
+    {CommandId::TopicAlter, "Add partitions to a topic, or change its settings",
+     "With more partitions, a key may go to another partition than before.\n"
+     "Example: asterias topic alter orders --retention-bytes 10GiB"},
+    {CommandId::TopicTrim, "Delete the records before a position",
+     "Example: asterias topic trim orders --to latest"},
+    {CommandId::TopicDelete, "Delete a topic with its records", "Example: asterias topic delete orders"},
+};
+
+using enum grammar::Kind;
+constexpr CommandId kRead = CommandId::TopicRead, kReset = CommandId::TopicReset, kTrim = CommandId::TopicTrim;
+constexpr CommandId kCreate = CommandId::TopicCreate, kAlter = CommandId::TopicAlter;
+
+constexpr LocalOption kLocalOptions[] = {
+    {{CommandId::TopicAppend}, "--lines", Switch, "Add each line of standard input as a record"},
+    {{kReset, kTrim}, "--to", Text, "Position: earliest, latest, an offset, or a cursor such as 0:12,1:40"},
+    {{kRead, kReset, kTrim}, "--since", Time, "Position as a time before now, such as 15min"},
+    {{kRead, kReset, kTrim}, "--last", Count, "Position as a number of records before the end of each partition"},
+    {{kRead}, "--count", Count, "Maximum number of records to print; by default, all"},
+    {{kRead}, "-f,--follow", Switch, "Continue to print new records"},
+    {{kRead}, "--values", Switch, "Print only the bytes of each value, and a newline"},
+    {{kCreate, kAlter}, "--retention", Text, "Time for which a record is kept, or -1 for no limit; by default, 7d"},
+    {{kCreate, kAlter}, "--retention-bytes", Text, "Size that each partition keeps, such as 10GiB, or -1 for no limit"},
+    {{kCreate, kAlter}, "--compact", Switch, "Keep the last record of each key, and delete nothing by age or size"},
+    {{CommandId::TopicList, CommandId::TopicInfo}, "--rates", Switch, "Measure the records per second, which takes a second"},
+};
+// clang-format on
+
 }  // namespace
+
+// asterias topic list, describe and groups.
+
+int list_topics(TopicSession& session) {
+    const auto read = [&session] { return all_rows(session, kTopicPage); };
+    return print_list(session, "topics", {"name", "partitions", "records", "bytes", "keyspace"},
+                      with_rates(session, "name", "appended", read));
+}
+
+int describe_topic(TopicSession& session) {
+    resp::Value info;
+    const Surveyed logs = with_rates(session, "partition", "end", [&]() -> Surveyed {
+        Replied reply = session.ask(session.words, Effect::Reads);
+        if (!reply) return std::unexpected(reply.error());
+        info = std::move(*reply);
+        return part_of(info, "logs").items;
+    });
+    if (!logs) return logs.error();
+    if (session.options.json) {
+        info.items.back().items = *logs;
+        print_json(topic_object_in(info));
+        return kDone;
+    }
+    std::vector<std::vector<std::string>> facts;
+    for (const std::string field : {"name", "records", "bytes", "keyspace"})
+        facts.push_back({field, topic_cell_of(info, field)});
+    const auto& settings = part_of(info, "settings").items;
+    for (size_t i = 0; i + 1 < settings.size(); i += 2)
+        facts.push_back({settings[i].text.str(), shown(settings[i + 1].text.view())});
+    std::puts(table_text(facts).c_str());
+    print_rows(session, {"partition", "leader", "first", "stable", "end", "bytes"}, *logs);
+    return kDone;
+}
+
+int list_topic_groups(TopicSession& session) {
+    const Surveyed groups = all_rows(session, kGroupPage);
+    const bool is_one = groups && session.has("--group");
+    if (is_one && groups->empty())
+        return session.caller.fail(kCheckFailed, "the group " + shown(session.text("--group")) +
+                                                     " has no offsets for " +
+                                                     shown(session.text("name")));
+    const int code =
+        print_list(session, "groups", {"name", "state", "members", "lag", "missed"}, groups);
+    if (!is_one || session.options.json) return code;
+    std::puts("");
+    print_rows(session, {"partition", "offset", "end", "lag"},
+               part_of(groups->front(), "offsets").items);
+    return code;
+}
 
 json::Object topic_object_in(const resp::Value& map) {
     return object_of_map(map, [](json::Object& object, auto name, const resp::Value& value) {
@@ -139,6 +314,12 @@ int run_topic(const PortOptions& options) {
     if (verb == "describe") return describe_topic(session);
     if (verb == "groups") return list_topic_groups(session);
     return make_topic_change(session, verb);
+}
+
+void declare_topic(cli::Command& command) {
+    command.suggested_for = {"kafka"};
+    add_port_operations(
+        command, {topic_commands::command_table(), kTopicOperations, kLocalOptions, run_topic});
 }
 
 }  // namespace asterias::app

@@ -6,7 +6,7 @@
 #include <thread>
 #include <unistd.h>
 
-#include "app/topic/session.h"
+#include "app/topic/command.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/reply_map.h"

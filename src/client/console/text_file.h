@@ -1,16 +1,32 @@
-// client/console/text_file.h: reads the text files that people save, such as settings, rules, users
-// and keys. Data, such as a value or a message, is read unchanged by read_input().
-// 1. A byte-order mark is dropped, and UTF-16 or UTF-32 with such a mark becomes UTF-8.
-// 2. Lines end with \n, also if they were saved with \r\n, or all with \r.
-// 3. Other bytes stay as they are, because names and passwords need not be UTF-8.
-// Errors: InvalidArgument. Threading: any thread; the calls that read a file block.
+// client/console/text_file.h: reads whole files and the text files that people save, and writes
+// files that only their owner may read.
 #pragma once
 
 #include <string>
 
 #include "base/result.h"
+#include "client/console/limits.def"
 
 namespace asterias::app {
+
+// Reads whole files, and writes files that only their owner may read. The calls block, and errors
+// name the file. Threading: any thread.
+
+// Reads a file, or standard input for `-`. Stops shortly after `bytes_max` bytes, so that the
+// caller can detect an input that is too long. Errors: InvalidArgument.
+Result<std::string> read_input(const std::string& path, size_t bytes_max);
+// Errors: NotFound, InvalidArgument.
+Result<std::string> read_small_file(const std::string& path);
+// Replaces the file atomically and durably, with mode 0600. Creates a missing directory with mode
+// 0700. Errors: Io.
+Result<void> write_private_file(const std::string& path, std::string_view content);
+
+// Reads the text files that people save, such as settings, rules, users and keys. Data, such as a
+// value or a message, is read unchanged by read_input().
+// 1. A byte-order mark is dropped, and UTF-16 or UTF-32 with such a mark becomes UTF-8.
+// 2. Lines end with \n, also if they were saved with \r\n, or all with \r.
+// 3. Other bytes stay as they are, because names and passwords need not be UTF-8.
+// Errors: InvalidArgument. Threading: any thread; the calls that read a file block.
 
 inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 

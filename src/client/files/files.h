@@ -7,11 +7,19 @@
 
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "base/result.h"
 #include "client/link.h"
 
 namespace asterias::app {
+
+// MD5, of which S3's clients expect the ETag of a file to be made.
+// Threading: pure functions.
+
+// The 16 bytes. Errors: Unsupported, if the system's OpenSSL forbids MD5.
+Result<std::string> md5_of(std::string_view bytes);
 
 struct FileInfo {
     std::string path;

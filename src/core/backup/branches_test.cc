@@ -1,9 +1,8 @@
-#include "core/backup/branches.h"
-
 #include <gtest/gtest.h>
 
+#include "core/backup/layout.h"
 #include "core/backup/progress.h"
-#include "core/stream/codec.h"
+#include "core/stream/types.h"
 
 namespace asterias::backup::branches_test {
 namespace {

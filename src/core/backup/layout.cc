@@ -5,7 +5,7 @@
 #include <charconv>
 
 #include "base/ascii.h"
-#include "core/stream/codec.h"
+#include "core/stream/types.h"
 
 namespace asterias::backup {
 namespace {
@@ -71,6 +71,15 @@ Result<T> decode_file(const Bytes& bytes) {
     }
     if (!in.ok()) return fail(Errc::Corrupt, "the file is cut short");
     return value;
+}
+
+constexpr int kDrawnBits = 32;
+
+// Shifts rise, so the forgotten ones are below all that a full lineage has.
+bool covers(const stream::Lineage& lineage, const stream::Stamp& stamp) {
+    return lineage.has(stamp) ||
+           (lineage.is_full() &&
+            stamp.author < std::ranges::min(lineage.stamps, {}, &stream::Stamp::author).author);
 }
 
 }  // namespace
@@ -182,6 +191,29 @@ size_t bytes_of(const stream::Run& run) {
     for (const stream::Effects& effects : run.effects)
         bytes += 16 + effects.payload.size();
     return bytes;
+}
+
+uint64_t drawn_shift_after(uint64_t before, uint64_t random) {
+    return (((before >> kDrawnBits) + 1) << kDrawnBits) | (random >> kDrawnBits);
+}
+
+bool is_drawn(uint64_t shift) { return shift >> kDrawnBits != 0; }
+
+uint64_t chunk_numbers_of(uint64_t shift) { return is_drawn(shift) ? shift << kDrawnBits : 0; }
+
+bool is_one_history(const stream::Lineage& a, const stream::Lineage& b) {
+    return a.stamps.empty() || b.stamps.empty() || covers(a, b.stamps.back()) ||
+           covers(b, a.stamps.back());
+}
+
+bool has_foreign(const stream::Lineage& own, const std::set<SegmentName>& segments) {
+    stream::Stamp last;
+    for (const SegmentName& name : segments) {
+        const stream::Stamp stamp{name.shift, name.number};
+        // A stamp repeats if the memory of the machines was copied too.
+        if (!covers(own, stamp) || std::exchange(last, stamp) == stamp) return true;
+    }
+    return false;
 }
 
 }  // namespace asterias::backup

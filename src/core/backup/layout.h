@@ -12,13 +12,14 @@
 // 3. A segment has a moment only if it and segments with lower numbers have all entries of that
 //    moment that were ever shipped.
 // 4. Each shipper continues the numbers from the recorded progress, so several files may have one
-//    number, and their runs may overlap. A reader takes those of its own history (branches.h).
+//    number, and their runs may overlap. A reader takes those of its own history (layout.h).
 // 5. Several segments are uploaded at once, so a sudden end may leave holes, and torn files, among
 //    the last ones. A missing number is a loss only if a Segment::stored_through has reached it.
 // Threading: values.
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -140,5 +141,21 @@ Result<std::vector<stream::Row>> decode_rows(const Bytes& bytes);
 // These estimate what a part adds to a segment.
 size_t bytes_of(const stream::Moment& moment);
 size_t bytes_of(const stream::Run& run);
+
+// Tells the files of one history from those of a cluster that began as a copy of the same disks.
+// The stamp of a segment is its shift and its number.
+// Threading: pure functions.
+
+// Returns a higher shift than `before`, which a copy of the cluster would not choose.
+uint64_t drawn_shift_after(uint64_t before, uint64_t random);
+// Before the level Histories, shifts only count, and their files have no lineage.
+bool is_drawn(uint64_t shift);
+// The chunks of a shift have numbers above this one, so two copies never write the same file.
+uint64_t chunk_numbers_of(uint64_t shift);
+
+// Returns true if one lineage continues the other, or if one of them is empty.
+bool is_one_history(const stream::Lineage& a, const stream::Lineage& b);
+// Returns true if a cluster with this lineage cannot have written all these segments.
+bool has_foreign(const stream::Lineage& own, const std::set<SegmentName>& segments);
 
 }  // namespace asterias::backup

@@ -3,7 +3,7 @@
 #include <cstdlib>
 
 #include "core/backup/tracks.h"
-#include "core/stream/codec.h"
+#include "core/stream/types.h"
 
 using namespace asterias;
 using namespace asterias::backup;

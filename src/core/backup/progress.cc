@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/backup/limits.def"
+#include "core/stream/types.h"
 
 namespace asterias::backup {
 namespace {
@@ -11,6 +12,15 @@ namespace {
 constexpr int64_t kStepsOfThinnedList = kBackupsListedMax / 4;
 
 }  // namespace
+
+Bytes encode(const Schedule& schedule) { return stream::encode(schedule); }
+
+std::optional<Schedule> schedule_of(const catalogue::Catalogue& catalogue) {
+    const Bytes section = catalogue.section(catalogue::Section::Stream);
+    if (section.empty()) return std::nullopt;
+    auto schedule = stream::decode<Schedule>(section);
+    return schedule ? std::optional(std::move(*schedule)) : std::nullopt;
+}
 
 bool Progress::is_for(const Schedule& schedule, const stream::Timeline& source) const {
     return timeline.id != 0 && timeline.source.id == source.id && target == schedule.target &&

@@ -1,13 +1,36 @@
-// core/backup/progress.h: how far the backups of a timeline are. The shipper keeps this record in
-// the keyspace `system`, and the next shipper goes on from it. Threading: values.
+// core/backup/progress.h: the schedule of a timeline's backups, and how far they are.
 #pragma once
 
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "core/backup/layout.h"
-#include "core/backup/schedule.h"
+#include "core/catalogue/catalogue.h"
+#include "wire/members.h"
 
 namespace asterias::backup {
+
+// What the operator has ordered. It is the section Stream of the catalogue, which is empty if there
+// is no schedule. Threading: values.
+struct Schedule {
+    std::string ticket{};  // the ID under which nodes hold the store's keys (port::StoreHost)
+    std::string target{};  // the store as the operator has named it
+    bool is_encrypted = false;
+    int64_t every_ms = 0, keep_ms = 0;
+    int64_t since_ms = 0;  // when backups to this store were switched on
+    // The generation of the catalogue in which a backup was last asked for.
+    uint64_t request = 0;
+    bool operator==(const Schedule&) const = default;
+    WIRE_FIELDS(ticket, target, is_encrypted, every_ms, keep_ms, since_ms, request)
+};
+
+Bytes encode(const Schedule& schedule);
+// Returns nothing if there is no schedule, or if this version cannot read it.
+std::optional<Schedule> schedule_of(const catalogue::Catalogue& catalogue);
+
+// How far the backups of a timeline are. The shipper keeps this record in the keyspace `system`,
+// and the next shipper goes on from it. Threading: values.
 
 inline constexpr std::string_view kProgressKey = "backup-progress";
 

@@ -5,11 +5,71 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
+#include <vector>
 
+#include "core/backup/layout.h"
 #include "core/backup/progress.h"
-#include "core/backup/touched.h"
+#include "core/store/evaluation.h"
 
 namespace asterias::backup {
+
+// Finds the chunks that the next backup can reuse without reading them.
+// 1. A chunk is untouched as long as no entry that was noted since its reading has a write in its
+//    range. It then equals the rows of its group at the last noted entry.
+// 2. Marking too much costs a read. Missing a mark would lose data.
+// Threading: one owner.
+class TrackedBase {
+public:
+    // `bits` is a result of bits(). If it does not fit the base, all chunks count as touched.
+    explicit TrackedBase(Base base, std::string_view bits = {});
+
+    const Base& base() const { return base_; }
+    std::string bits() const;
+    bool has_untouched() const { return untouched_ > 0; }
+
+    void note(const kv::Write& write);
+
+private:
+    friend class Draft;
+
+    // Requires: there is a chunk.
+    size_t index_of(const Bytes& key) const;
+    void append(Chunk chunk, bool is_touched);
+    bool is_reusable(size_t i, uint64_t small_bytes) const;
+
+    Base base_;
+    std::vector<bool> touched_;
+    size_t untouched_ = 0;
+};
+
+// A base that is being made, in the order of its keys, while its group goes on.
+class Draft {
+public:
+    // Requires: the entries up to `from` were noted in the predecessor.
+    Draft(GroupId group, LogIndex from, uint64_t first_segment);
+
+    // Takes over the reusable chunks that come next in `predecessor`, which may be null. Returns
+    // the range to read then, or nothing if the draft is complete. The caller must read it from a
+    // replica that has applied all entries that were noted so far.
+    // A chunk below `small_bytes` is read again with a touched neighbour, so that the two merge.
+    std::optional<stream::KeyRange> next(const TrackedBase* predecessor, uint64_t small_bytes);
+    // Adds the chunk that has the rows of that range before `until`, or all if `until` is empty.
+    // `applied` is the highest index at which any of them was read.
+    void add(Chunk chunk, Bytes until, LogIndex applied);
+    void note(const kv::Write& write);
+
+    bool is_complete() const { return is_complete_; }
+    const TrackedBase& built() const { return built_; }
+
+private:
+    void advance(Bytes until);
+
+    TrackedBase built_;
+    Bytes cursor_;  // the chunks end here
+    bool is_complete_ = false;
+    std::optional<Bytes> lowest_;  // the lowest key from the cursor on that was noted since next()
+};
 
 struct Track {
     LogIndex start{};    // this shipper can complete no moment before this index

@@ -1,6 +1,6 @@
 #include "core/dht/messages.h"
 
-#include "core/peer/codec.h"
+#include "core/peer/peer.h"
 
 namespace asterias::dht {
 namespace {

@@ -1,5 +1,5 @@
-// core/dial/words.h: a choice and a token as users write them, on the command line, the Redis port
-// and HTTP. Threading: pure.
+// core/dial/words.h: a choice and a token as users write them, and the sentence that explains a
+// choice. Threading: pure.
 #pragma once
 
 #include <string>
@@ -9,6 +9,9 @@
 #include "core/dial/limits.def"
 
 namespace asterias::dial {
+
+// A choice and a token as users write them, on the command line, the Redis port and HTTP.
+// Threading: pure.
 
 // A parsed consistency choice, which adds to the earlier choices.
 struct Words {
@@ -34,5 +37,11 @@ std::optional<Token> parse_token(std::string_view text);
 std::optional<Mode> parse_mode(std::string_view name);
 // Formats a time in the largest unit that gives a whole number, such as 1500ms or 2s.
 std::string text_of_ms(uint32_t millis);
+
+// What a keyspace does when the network is cut, for people. Threading: pure.
+
+// One sentence with its full stop. `copies` is the number that the keyspace wants, which is N in
+// the mode `ap`.
+std::string in_a_partition(Mode mode, const Terms& terms, uint32_t copies);
 
 }  // namespace asterias::dial

@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "core/dial/sentence.h"
-
 namespace asterias::dial {
 namespace {
 

@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
-#include "core/feed/describe.h"
 #include "core/feed/history.h"
 #include "core/feed/messages.h"
 

@@ -5,7 +5,7 @@
 
 #include <variant>
 
-#include "core/feed/filter.h"
+#include "core/feed/event.h"
 
 namespace asterias::feed {
 

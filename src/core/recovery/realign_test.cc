@@ -1,8 +1,7 @@
-#include "core/recovery/realign.h"
-
 #include <gtest/gtest.h>
 
 #include "core/catalogue/partitions.h"
+#include "core/recovery/plan.h"
 
 namespace asterias::recovery::realign_test {
 namespace {

@@ -1,8 +1,8 @@
-// core/restore/choice.h: where to look for the moment that the operator wants. The names of files
-// are enough for that, so the cost of a search does not grow with the length of the history.
-// Threading: pure functions.
+// core/restore/choice.h: which moments the files of a backup store can restore, and where to look
+// for the one that the operator wants.
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "core/backup/layout.h"
@@ -10,6 +10,9 @@
 
 namespace asterias::restore {
 
+// Where to look for the moment that the operator wants. The names of files are enough for that, so
+// the cost of a search does not grow with the length of the history.
+// Threading: pure functions.
 struct Wish {
     std::optional<int64_t> to_ms{};  // nothing for the latest moment
     uint64_t timeline = 0;           // 0 if the operator has named none
@@ -54,5 +57,63 @@ std::vector<std::pair<uint64_t, uint64_t>> holes_of(const History& history);
 std::string text_of_label(int64_t label_ms);
 // Returns a text such as "timeline 5f0c… of cluster 91ab…, from … to …".
 std::string describe(const History& history);
+
+// Which states of each group a backup and the runs after it can produce.
+// Runs that connect are the only proof that no entry is missing, so no listing is believed.
+// Threading: values.
+class Coverage {
+public:
+    explicit Coverage(const backup::Backup& backup);
+
+    // True unless a base has changes from after the moment.
+    bool precedes(const stream::Moment& moment) const;
+    // Returns the index after which the run's entries are new. Returns nothing, and ignores the
+    // run, if entries before it are missing.
+    std::optional<LogIndex> add(const stream::Run& run);
+    // True if the base and the added runs, up to this index, make the group's state at this index.
+    bool has(const stream::Position& position) const;
+
+private:
+    // A group without a base is empty at the index 0.
+    struct Reach {
+        LogIndex valid_from, last;
+    };
+    Reach reach_of(GroupId group) const;
+
+    std::map<GroupId, Reach> groups_;
+};
+
+// Finds two histories in segments that no lineage tells apart. Version 0.3.0 wrote such segments
+// after its cluster was started from a copy of its disks. Each sign is a proof:
+// 1. One shift has written two segments with one number.
+// 2. A later shift has a later moment at which the log of `system` is shorter.
+// 3. Two segments have different entries at one index of a group.
+// Threading: one owner.
+class Mixture {
+public:
+    // `history` outlives this object.
+    explicit Mixture(const History& history) : history_(history) {}
+
+    // Takes segments of the history in the order of their names. Errors: Corrupt, with a text that
+    // names the last moment before the histories part.
+    Result<> add(const backup::Segment& segment);
+
+private:
+    struct Point {
+        uint64_t moment = 0;
+        LogIndex system{};
+    };
+
+    bool is_repeated(uint64_t number) const;
+    bool goes_back(uint64_t shift, const stream::Moment& moment);
+    bool differs(const stream::Run& run, bool keeps);
+
+    const History& history_;
+    stream::Stamp last_;
+    int64_t sound_ms_ = 0;  // the time of the last segment whose number only one file has
+    std::map<uint64_t, Point> firsts_, lasts_;                 // by shift
+    std::map<GroupId, std::map<LogIndex, uint32_t>> entries_;  // checksums, or 0 without effects
+    size_t kept_ = 0;                                          // of these
+};
 
 }  // namespace asterias::restore

@@ -1,8 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "core/restore/choice.h"
-#include "core/restore/coverage.h"
-#include "core/restore/holders.h"
+#include "core/restore/moment.h"
 
 namespace asterias::restore {
 namespace {

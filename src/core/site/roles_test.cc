@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
-#include "core/site/messages.h"
 
 namespace asterias::site {
 namespace {

@@ -1,7 +1,6 @@
 // The section Site of the catalogue, tokens, and the messages between two sites.
 #include <cstdlib>
 
-#include "core/site/messages.h"
 #include "core/site/roles.h"
 
 using namespace asterias;

@@ -3,8 +3,8 @@
 #include "core/catalogue/changes.h"
 #include "core/recovery/jumps.h"
 #include "core/session/effects.h"
-#include "core/standby/batches.h"
 #include "core/standby/model_group.h"
+#include "core/standby/orders.h"
 #include "core/store/items.h"
 #include "core/transaction/ledger.h"
 

@@ -5,7 +5,7 @@
 
 #include "core/standby/group.h"
 #include "core/store/command.h"
-#include "core/stream/codec.h"
+#include "core/stream/types.h"
 
 namespace asterias::standby {
 

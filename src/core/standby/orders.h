@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "core/catalogue/boundary.h"
+#include "core/stream/types.h"
 #include "wire/members.h"
 
 namespace asterias::standby {
@@ -104,5 +105,16 @@ kv::Command command_of(const Order& order);
 bool is_order(const kv::Command& command);
 // Requires: is_order(). Errors: Corrupt.
 Result<Order> order_of(const kv::Command& command);
+
+// Turns what the primary sends of a group into orders of the verb Stage.
+// Only the last order advances the cursor, so an interrupted series can be staged again as a whole.
+// The caller numbers the orders. Threading: pure functions.
+
+// Takes the entries of the run up to `end`. Of several writes to a record, only the last is kept.
+// Requires: cursor.after < min(run.through, end). Errors: Corrupt, Unsupported.
+Result<std::vector<Order>> orders_for(const Cursor& cursor, const stream::Run& run, LogIndex end);
+// Requires: cursor.is_copying, and the slice begins at cursor.next and is no older than
+// cursor.after. So entries and slices may alternate.
+std::vector<Order> orders_for(const Cursor& cursor, stream::Slice slice);
 
 }  // namespace asterias::standby

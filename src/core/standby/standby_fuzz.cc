@@ -5,8 +5,8 @@
 #include <cstdlib>
 
 #include "core/catalogue/catalogue.h"
+#include "core/standby/keyspaces.h"
 #include "core/standby/model_group.h"
-#include "core/standby/record.h"
 
 using namespace asterias;
 using namespace asterias::standby;

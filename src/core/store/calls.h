@@ -17,7 +17,7 @@ namespace asterias::kv {
 inline constexpr int64_t kCallNumbersMax = 1024;
 
 // The leader evaluates these calls itself, so commands.def omits them. See also lease.h.
-inline constexpr int64_t kPositionCall = 508;  // service/replica/modes/position.h
+inline constexpr int64_t kPositionCall = 508;  // service/replica/modes/near_reader.h
 enum class LeaseStep : int16_t { Renew = 509, Look = 510, Note = 511 };
 
 // The minimum numbers of keys and values of a command, derived from its arity.

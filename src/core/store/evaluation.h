@@ -52,7 +52,7 @@ struct Context {
     ScriptHost* scripts = nullptr;  // facet/script/host.h; nullptr: evaluate() makes one
     bool wants_notices = false;
     uint64_t era = 0;              // of tokens (fence.h), as far as the leader knows
-    Sequence* sequence = nullptr;  // facet/parse/sequence.h; evaluate() sets it for a ring's copy
+    Sequence* sequence = nullptr;  // facet/parse/request.h; evaluate() sets it for a ring's copy
     AgreedTime agreed_time{};
 };
 

@@ -30,7 +30,7 @@ enum class Space : uint8_t {
     Order = 'o',      // members by their score, fields by their deadline, long values of lists
     Prepared = 'p',   // transactions over groups that are not finished (transaction/ledger.h)
     Requests = 'r',   // results of ASTERIAS.REQUEST, one per client id
-    Scripts = 's',    // stored scripts and libraries of functions (facet/script/shelf.h)
+    Scripts = 's',    // stored scripts and libraries of functions (facet/script/script_store.h)
     Tracked = 't',    // the entries of the log since keys began to move out (catalogue/changes.h)
     Deadlines = 'x',  // keys by their deadline (deadlines.h)
 };

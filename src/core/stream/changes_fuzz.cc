@@ -2,9 +2,9 @@
 #include <cstdlib>
 #include <tuple>
 
-#include "core/stream/codec.h"
 #include "core/stream/readers.h"
 #include "core/stream/rows.h"
+#include "core/stream/types.h"
 
 namespace asterias::stream {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/recovery/record.h"
-#include "core/stream/codec.h"
+#include "core/stream/types.h"
 
 namespace asterias::stream {
 namespace {

@@ -4,9 +4,9 @@
 #include "core/recovery/record.h"
 #include "core/session/effects.h"
 #include "core/store/items.h"
-#include "core/stream/codec.h"
 #include "core/stream/readers.h"
 #include "core/stream/rows.h"
+#include "core/stream/types.h"
 
 namespace asterias::stream {
 namespace {

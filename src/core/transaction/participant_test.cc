@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "core/store/command.h"
-#include "core/transaction/fetch.h"
 
 namespace asterias::txn {
 namespace {

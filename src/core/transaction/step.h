@@ -45,7 +45,7 @@ struct Step {
         Forget = 6,  // deletes the decisions listed in `forgotten`
         // The steps below only read.
         Keep = 7,   // a heartbeat of the coordinator
-        Fetch = 8,  // `data`: see fetch.h
+        Fetch = 8,  // `data`: see participant.h
         List = 9,   // see Unfinished in ledger.h
     };
     What what = What::Prepare;
@@ -59,8 +59,8 @@ struct Step {
     std::vector<Bytes> first_key{};       // Commit: the first key of a named request, if any
     std::vector<Id> forgotten{};
     // Not empty in the Fetch and the Prepare of an optimistic attempt, which reads without locks.
-    // The step gets kLocked unless all this is still true (Seen in fetch.h). Such a Prepare also
-    // stages the writes in `data`.
+    // The step gets kLocked unless all this is still true (Seen in participant.h). Such a Prepare
+    // also stages the writes in `data`.
     Bytes seen{};
     bool operator==(const Step&) const = default;
 };

@@ -3,7 +3,6 @@
 #include <cstdlib>
 
 #include "core/store/command.h"
-#include "core/transaction/fetch.h"
 #include "core/transaction/participant.h"
 
 using namespace asterias;

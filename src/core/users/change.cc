@@ -6,7 +6,6 @@
 
 #include "base/text.h"
 #include "core/users/application.h"
-#include "core/users/given_keys.h"
 #include "core/users/limits.def"
 #include "core/users/owners/grants.h"
 #include "core/users/owners/sql.h"
@@ -14,6 +13,7 @@
 #include "core/users/restore.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
+#include "core/users/users.h"
 
 namespace asterias::users {
 namespace {

@@ -1,2 +1,2 @@
-module(COLD change codec etcd kafka mosquitto mqtt owners/grants pages rabbitmq restore roles
+module(COLD change codec etcd kafka mqtt owners/grants pages rabbitmq restore roles
        DEPS base wire core/catalogue)

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "core/users/given_keys.h"
 #include "core/users/kafka.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
+#include "core/users/users.h"
 
 namespace asterias::users {
 

@@ -3,7 +3,7 @@
 #include <cstdlib>
 
 #include "core/users/change.h"
-#include "core/users/mosquitto.h"
+#include "core/users/mqtt.h"
 #include "core/users/roles.h"
 #include "core/users/test_vocabulary.h"
 

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "core/users/change.h"
-#include "core/users/mosquitto.h"
+#include "core/users/mqtt.h"
 #include "core/users/pages.h"
 #include "core/users/rabbitmq.h"
 #include "core/users/roles.h"

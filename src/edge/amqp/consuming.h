@@ -4,7 +4,7 @@
 
 #include <map>
 
-#include "edge/amqp/outbox.h"
+#include "edge/amqp/line.h"
 
 namespace asterias::edge_amqp {
 

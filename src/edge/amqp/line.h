@@ -1,4 +1,5 @@
-// edge/amqp/line.h: a connection as its channels see it.
+// edge/amqp/line.h: a connection as its channels see it, and where their parts put steps and
+// methods.
 #pragma once
 
 #include "edge/amqp/inspection.h"
@@ -7,6 +8,8 @@
 #include "proto/resp/command_table.h"
 
 namespace asterias::edge_amqp {
+
+// A connection as its channels see it.
 
 using amqp::Checked, amqp::Code, amqp::fault, amqp::Method;
 
@@ -53,5 +56,22 @@ protected:
 inline std::unexpected<amqp::Fault> malformed() {
     return fault(Code::SyntaxError, "the arguments of this method cannot be read");
 }
+
+// Where the parts of a channel put their steps and their methods.
+class Outbox {
+public:
+    virtual void send(const amqp::Writer& method) = 0;
+    // The step goes to the store at once.
+    virtual void order(Session::Item item) = 0;
+    // The same, or with the next commit if the channel has transactions.
+    virtual Checked<> order_in_transaction(Session::Item item) = 0;
+    // Sends the method when the earlier steps have run.
+    virtual void reply(amqp::Writer method) = 0;
+    // For a fault that no method of the client has caused.
+    virtual void close_with(const amqp::Fault& fault) = 0;
+
+protected:
+    ~Outbox() = default;
+};
 
 }  // namespace asterias::edge_amqp

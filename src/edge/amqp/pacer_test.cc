@@ -1,6 +1,6 @@
-#include "edge/amqp/pacer.h"
-
 #include <gtest/gtest.h>
+
+#include "edge/amqp/courier.h"
 
 namespace asterias::edge_amqp::pacer_test {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "edge/amqp/holder.h"
+#include "edge/amqp/gateway_lease.h"
 #include "edge/shared/gateway.h"
 #include "wire/errors/kinds.h"
 

@@ -1,5 +1,5 @@
 // edge/amqp/session.h: sends the steps of one channel or connection to the store
-// (facet/queue/orders.h).
+// (facet/queue/request_batch.h).
 // 1. One command is in flight at a time, and the next one carries the steps queued meanwhile. So
 //    steps take effect in order and exactly once, despite retries.
 // 2. A command is retried until it is answered or the gateway's lease is lost. If the command may

@@ -1,14 +1,23 @@
 #include "edge/application/holdings.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "base/text.h"
 #include "core/users/application.h"
 #include "edge/shared/api.h"
+#include "edge/shared/worker.h"
+#include "facet/file/settings.h"
+#include "facet/file/versions.h"
 #include "facet/file_commands/api.h"
 #include "facet/queue/api.h"
 #include "facet/topic_commands/api.h"
 #include "port/co_try.h"
+#include "port/scope.h"
+#include "proto/http/request.h"
+#include "proto/policy/acl.h"
+#include "proto/policy/policy.h"
 
 namespace asterias::edge_application {
 namespace {
@@ -121,6 +130,116 @@ port::Task<Result<void>> remove_bucket(AdminRunner& admin_runner, std::string bu
     co_return co_await remove_one(admin_runner, api::FileDrop{bucket});
 }
 
+constexpr size_t kShownLocks = 10;
+
+// A missing bucket gives an empty answer.
+template <typename Question, typename Answer = Question::Answer>
+port::Task<Result<Answer>> ask_store(AdminRunner& admin_runner, Question question) {
+    kv::Command call = file::command_of(question);
+    const kv::Reply reply = CO_TRY(co_await admin_runner.ask_files(std::move(call)));
+    auto answer = file::read<Answer>(reply);
+    if (answer) co_return std::move(*answer);
+    if (answer.error().why == file::Refusal::NoBucket) co_return Answer();
+    co_return fail(Errc::Unavailable, answer.error().text);
+}
+
+// Returns an empty text if the version can be deleted.
+std::string hindrance_of(const file::Lock& lock, WallTime now) {
+    const auto [mode, until_ms] = lock.retention;
+    Words locks;
+    if (lock.hold == file::LegalHold::On)
+        locks.emplace_back("a legal hold, which PutObjectLegalHold ends");
+    if (mode != file::RetentionMode::None && until_ms > now.millis())
+        locks.push_back("a retention until " + http::date_of(until_ms / 1000) +
+                        (mode == file::RetentionMode::Governance
+                             ? ", which asterias file rm --bypass-governance overrides"
+                             : ""));
+    return join_text(locks, ", and ");
+}
+
+bool policy_admits(const file::Settings& settings, const std::string& user) {
+    const auto parsed = policy::Policy::parse(settings.text_of(file::Document::Kind::Policy));
+    return parsed && std::ranges::any_of(parsed->statements, [&user](const policy::Statement& one) {
+               return !one.denies && one.principals.users.contains(user);
+           });
+}
+
+// A grant to the owner of a bucket gives no right.
+bool acl_admits(const file::Settings& settings, const std::string& user) {
+    const auto acl = policy::Acl::parse(settings.text_of(file::Document::Kind::Acl));
+    return acl.owner != user && std::ranges::count(acl.grants, user, &policy::Grant::user) > 0;
+}
+
+bool notifies(const file::Bucket& bucket, const file::EventRules& events,
+              const std::string& application) {
+    const std::string queues = "@" + application + "/",
+                      topics = users::topic_prefix_of(application);
+    return std::ranges::any_of(bucket.arrivals,
+                               [&](const auto& rule) { return rule.queue.starts_with(queues); }) ||
+           std::ranges::any_of(events.rules, [&](const file::EventRule& rule) {
+               return rule.target.name.starts_with(rule.target.is_topic ? topics : queues);
+           });
+}
+
+constexpr Duration kPauseNearQuota = seconds(1), kPauseFarFromQuota = seconds(3);
+constexpr Duration kLongestPause = seconds(10);
+constexpr int kPauseOfWork = 5;  // a slow measurement makes the pause so many times its length
+
+class QuotaWatch final : public edge::Worker {
+public:
+    explicit QuotaWatch(edge::Gateway& gateway) : gateway_(gateway) {
+        gateway_.watch_quota = [this](const edge::AccountPtr& account) { begin(account); };
+    }
+    ~QuotaWatch() override { gateway_.watch_quota = nullptr; }
+
+    void start() override {}
+    bool writes() const override { return false; }
+    port::Task<> close() override {
+        admin_runner_.deadline = Instant::min();
+        scope_.request_stop();
+        co_await scope_.close();
+    }
+
+private:
+    void begin(const edge::AccountPtr& account) {
+        if (!scope_.stop_requested()) scope_.spawn("application.measure", judge(account));
+    }
+
+    // Returns the present quota, or 0 if the application has none or no longer exists.
+    uint64_t quota_of(const edge::Account& earlier) const {
+        const edge::AccountPtr now = gateway_.options.guard->directory()->find(earlier.name);
+        return now && now->usage == earlier.usage ? now->user.application.bytes_max : 0;
+    }
+
+    // After a failed measurement, the last verdict stays.
+    port::Task<> judge(edge::AccountPtr account) {
+        edge::Usage& usage = *account->usage;
+        const bool had_grown = usage.has_grown.exchange(false);
+        const Instant began = gateway_.now();
+        Owner owner{account->name, account->user.application.database};
+        const auto found = co_await measure(admin_runner_, std::move(owner));
+        const uint64_t quota = quota_of(*account);
+        if (found || quota == 0) usage.is_full = quota != 0 && found->bytes() >= quota;
+        const bool is_settled = found && !had_grown && !usage.has_grown && !usage.is_full;
+        if (quota == 0 || is_settled) {
+            usage.is_watched = false;
+            co_return;
+        }
+        const bool is_far = found && found->bytes() < quota / 2;
+        const Duration pause =
+            std::clamp<Duration>(kPauseOfWork * (gateway_.now() - began),
+                                 is_far ? kPauseFarFromQuota : kPauseNearQuota, kLongestPause);
+        gateway_.shard.timers().after(pause, [self = anchor_.weak(), account] {
+            if (self.get()) self.get()->begin(account);
+        });
+    }
+
+    edge::Gateway& gateway_;
+    AdminRunner admin_runner_{gateway_, "(quota)"};
+    port::Scope scope_{gateway_.shard};
+    edge::Anchor<QuotaWatch> anchor_{*this};
+};
+
 }  // namespace
 
 port::Task<Result<Holdings>> measure(AdminRunner& admin_runner, Owner owner) {
@@ -162,6 +281,62 @@ port::Task<Result<void>> erase(AdminRunner& admin_runner, Owner owner) {
     CO_TRY(co_await remove_one(admin_runner, api::VhostDelete{owner.name}));
     CO_TRY(co_await admin_runner.run(api::FlushDb{}, owner.database));
     co_return Result<void>();
+}
+
+port::Task<Result<Words>> locked_files(AdminRunner& admin_runner, std::string bucket,
+                                       WallTime now) {
+    const file::FindBucket search{bucket};
+    const file::FoundBucket found = CO_TRY(co_await ask_store(admin_runner, search));
+    Words locked;
+    file::ListVersions list{.bucket = bucket};
+    for (bool has_more = found.versioning.has_object_lock; has_more;) {
+        const file::Versions page = CO_TRY(co_await ask_store(admin_runner, list));
+        for (const file::Version& version : page.versions) {
+            const std::string hindrance = hindrance_of(version.lock, now);
+            if (hindrance.empty()) continue;
+            if (locked.size() == kShownLocks) {
+                locked.push_back("more files are locked. See asterias file ls --versions " +
+                                 bucket);
+                co_return locked;
+            }
+            locked.push_back("the version " + file::version_text(version.id) + " of " + bucket +
+                             "/" + without_controls(version.entry.key) + " has " + hindrance);
+        }
+        has_more = page.has_more;
+        list.after = page.last;
+        list.after_id = page.last_id;
+    }
+    co_return locked;
+}
+
+port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, std::string application) {
+    OtherBuckets found;
+    file::ListBuckets list{.with_events = true};
+    for (bool has_more = true; has_more;) {
+        const file::Buckets page = CO_TRY(co_await ask_store(admin_runner, list));
+        has_more = page.has_more;
+        for (size_t i = 0; i < page.items.size(); ++i) {
+            const std::string& name = list.after = page.items[i].name;
+            if (name == application) continue;
+            ++found.count;
+            const file::ReadSettings read{name};
+            const file::Settings settings = CO_TRY(co_await ask_store(admin_runner, read));
+            if (policy_admits(settings, application))
+                found.grants.push_back("the policy of the bucket " + name);
+            if (acl_admits(settings, application))
+                found.grants.push_back("the ACL of the bucket " + name);
+            if (notifies(page.items[i], page.events[i], application))
+                found.grants.push_back("the notifications of the bucket " + name);
+        }
+    }
+    co_return found;
+}
+
+// Measures the applications that have a quota and write through this node, and sets Usage::is_full.
+// An application is measured again as long as it writes or is full, so an idle one costs nothing.
+
+std::unique_ptr<edge::Worker> make_quota_watch(edge::Gateway& gateway) {
+    return std::make_unique<QuotaWatch>(gateway);
 }
 
 }  // namespace asterias::edge_application

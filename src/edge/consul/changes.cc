@@ -5,7 +5,7 @@
 #include "core/store/lease.h"
 #include "edge/consul/limits.def"
 #include "edge/consul/visit.h"
-#include "edge/names/admission.h"
+#include "edge/names/feature.h"
 #include "facet/names/edits.h"
 #include "facet/names/requests.h"
 #include "facet/rights/check.h"

@@ -11,7 +11,7 @@
 // Threading: values.
 #pragma once
 
-#include "edge/consul/failure.h"
+#include "edge/consul/forms.h"
 #include "proto/regex/pattern.h"
 #include "wire/json/json.h"
 

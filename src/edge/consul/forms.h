@@ -3,12 +3,34 @@
 // Threading: pure functions.
 #pragma once
 
+#include <expected>
+#include <string>
+
 #include "base/time.h"
-#include "edge/consul/failure.h"
 #include "facet/names/entry.h"
 #include "wire/json/json.h"
 
 namespace asterias::edge_consul {
+
+// An error of Consul's API, which is a status and plain text.
+struct Failure {
+    int status;
+    std::string text;
+};
+template <typename T = void>
+using Checked = std::expected<T, Failure>;
+
+inline std::unexpected<Failure> refuse(int status, std::string text) {
+    return std::unexpected(Failure{status, std::move(text)});
+}
+inline std::unexpected<Failure> bad_request(std::string text) {
+    return refuse(400, std::move(text));
+}
+// `what` names a feature of Consul.
+inline std::unexpected<Failure> not_served(std::string_view what) {
+    return refuse(501, "Asterias does not support " + std::string(what) +
+                           ". See the manual's page on Consul for what takes its place");
+}
 
 // Parses a duration as Go writes it, such as 1m30s or 0.5s. Times beyond ten years are cut off.
 std::optional<Duration> duration_of(std::string_view text);

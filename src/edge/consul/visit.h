@@ -1,5 +1,5 @@
-// edge/consul/visit.h: one request on the Consul port, and the handlers that serve it.
-// Threading: one shard. A visit outlives the tasks that take it, and each is awaited at once.
+// edge/consul/visit.h: the Consul port: its routes, one request on it, and the handlers that serve
+// it.
 #pragma once
 
 #include "edge/consul/forms.h"

@@ -1,10 +1,9 @@
 #include <gtest/gtest.h>
 
-#include "edge/dashboard/changes.h"
 #include "edge/dashboard/files.h"
-#include "edge/dashboard/health_metrics.h"
 #include "edge/dashboard/ledger.h"
-#include "edge/dashboard/protocols.h"
+#include "edge/dashboard/report.h"
+#include "edge/dashboard/sampler.h"
 
 namespace asterias::dashboard {
 namespace {

@@ -2,14 +2,42 @@
 // `sample`, and is the source of the node's sampler. Threading: shard 0.
 #pragma once
 
-#include "edge/dashboard/gap_probe.h"
-#include "edge/dashboard/health_metrics.h"
+#include <deque>
+#include <optional>
+
+#include "edge/dashboard/report.h"
 #include "edge/dashboard/sampler.h"
 #include "edge/http/door.h"
 #include "service/node/node.h"
 #include "service/node/shard/node_shard.h"
+#include "service/router/router.h"
 
 namespace asterias::dashboard {
+
+// How long a client of this node has to wait. While it is asked, it reads from the keyspace
+// `default` 20 times a second. A read needs a leader with a majority.
+// Threading: one shard. It outlives the commands of the router.
+class GapProbe {
+public:
+    GapProbe(port::Shard& shard, router::Router& router) : shard_(shard), router_(router) {}
+
+    // The longest wait that ended in the last second or still lasts. Reading goes on for a few
+    // seconds after each call.
+    Duration measure();
+    void stop();
+
+private:
+    void read();
+    void on_answer(bool served);
+
+    port::Shard& shard_;
+    router::Router& router_;
+    Instant wanted_until_;
+    std::optional<Instant> waiting_since_;
+    std::deque<std::pair<Instant, Duration>> waits_;  // by their end
+    port::TimerId timer_;
+    bool running_ = false, stopped_ = false;
+};
 
 // What only the program knows of its process.
 struct ProcessFacts {

@@ -1,7 +1,9 @@
-// edge/dashboard/report.h: what one node reports of itself: its /status and its counters. Pure.
+// edge/dashboard/report.h: what one node reports of itself, and the traffic and health metrics that
+// follow from it.
 #pragma once
 
 #include <array>
+#include <deque>
 #include <map>
 #include <set>
 #include <string>
@@ -12,6 +14,8 @@
 #include "wire/admin/fields.h"
 
 namespace asterias::dashboard {
+
+// What one node reports of itself: its /status and its counters. Pure.
 
 using Buckets = std::array<uint64_t, Histogram::kBuckets>;
 
@@ -73,5 +77,36 @@ using Reports = std::map<uint64_t, Report>;  // by node
 std::string encode_report(std::string_view status, std::string_view http, const Counts& counts);
 // A field that is missing is zero or empty. Errors: it is no JSON, or names no node.
 Result<Report> decode_report(const Bytes& text);
+
+// The traffic of each protocol, as sums of the node's metrics.
+
+// `doors` has the names of the open ports. No metric is registered by looking.
+Protocols count_protocols(const Registry& registry, const std::set<std::string>& doors);
+
+// Metrics of each keyspace, taken from the reports of this node.
+// A metric cannot be unregistered, so 0 means "well", and a copy that is gone shows 0.
+class HealthMetrics {
+public:
+    explicit HealthMetrics(Registry& registry) : registry_(registry) {}
+    void observe(const Report& report);
+
+private:
+    struct Keyspace {
+        Keyspace(Registry& registry, const std::string& labels);
+        void observe(const Copy& copy, const Report& report);
+
+        Gauge &leads, &leaderless, &missing, &damaged, &lag_entries, &unsynced, &async_lag;
+        Counter& elections;
+        Histogram& lag;
+        uint64_t led_term = 0;
+        struct Mark {
+            uint64_t commit, clock_ms;
+        };
+        std::deque<Mark> marks;  // when the entries that a follower lacks were seen committed
+    };
+
+    Registry& registry_;
+    std::map<std::string, Keyspace> keyspaces_;
+};
 
 }  // namespace asterias::dashboard

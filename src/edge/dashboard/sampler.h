@@ -10,13 +10,24 @@
 
 #include <deque>
 #include <functional>
+#include <string>
+#include <vector>
 
-#include "edge/dashboard/changes.h"
+#include "edge/dashboard/sample.h"
 #include "edge/http/events.h"
 #include "port/net.h"
 #include "port/scope.h"
 
 namespace asterias::dashboard {
+
+// What happened between two samples, in words for the timeline. Pure.
+struct Change {
+    std::string_view severity;  // good, note, warning, critical, or action
+    std::string text;
+    std::string sql_server{};  // apart from the text, because not every user may see the name
+};
+
+std::vector<Change> changes_between(const Sample& before, const Sample& now);
 
 // The payload of the call `sample` if the node is to measure its gap.
 inline constexpr std::string_view kWatched = "watched";

@@ -1,7 +1,7 @@
 // Any bytes as a query. A response keeps its limit, and a strict reader takes it.
 #include "base/check.h"
 #include "edge/dns/zone_test_bench.h"
-#include "proto/dns/client.h"
+#include "proto/dns/message.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias;

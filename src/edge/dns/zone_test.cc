@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "edge/dns/zone_test_bench.h"
-#include "proto/dns/client.h"
+#include "proto/dns/message.h"
 
 namespace asterias::edge_dns {
 namespace {

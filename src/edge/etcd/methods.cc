@@ -4,8 +4,7 @@
 
 #include "edge/etcd/services.h"
 #include "facet/etcd/import.h"
-#include "proto/etcd/auth.h"
-#include "proto/etcd/concurrency.h"
+#include "proto/etcd/services.h"
 
 namespace asterias::edge_etcd {
 namespace {

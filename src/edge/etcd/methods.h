@@ -3,8 +3,8 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
-#include "proto/etcd/errors.h"
 #include "proto/etcd/reflection.h"
+#include "proto/etcd/requests.h"
 
 namespace asterias::edge_etcd {
 

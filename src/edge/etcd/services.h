@@ -31,7 +31,7 @@ void serve_compact(EtcdCall& call, const Bytes& bytes);
 void serve_import(EtcdCall& call, const Bytes& bytes);
 void serve_watch(EtcdCall& call, const Bytes& bytes);
 
-// leases.cc
+// keys.cc
 void serve_grant(EtcdCall& call, const Bytes& bytes);
 void serve_revoke(EtcdCall& call, const Bytes& bytes);
 void serve_keep_alive(EtcdCall& call, const Bytes& bytes);
@@ -75,10 +75,10 @@ void serve_hash(EtcdCall& call, const Bytes& bytes);
 void serve_hash_kv(EtcdCall& call, const Bytes& bytes);
 void serve_defragment(EtcdCall& call, const Bytes& bytes);
 
-// admin/metrics.cc
+// admin/maintenance.cc
 void serve_metrics_page(EtcdCall& call, const Bytes& bytes);
 
-// cluster.cc
+// admin/maintenance.cc
 void serve_members(EtcdCall& call, const Bytes& bytes);
 void serve_health_check(EtcdCall& call, const Bytes& bytes);
 void serve_health_page(EtcdCall& call, const Bytes& bytes);

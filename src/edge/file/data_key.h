@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/byte_range.h"
-#include "edge/file/pending.h"
+#include "edge/file/files.h"
 #include "edge/file/settings.h"
 #include "facet/file/envelope.h"
 #include "port/cipher.h"

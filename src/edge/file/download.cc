@@ -2,7 +2,7 @@
 
 #include "edge/file/data_key.h"
 #include "facet/chunk/calls.h"
-#include "facet/file/chores.h"
+#include "facet/file/blob_calls.h"
 
 namespace asterias::edge {
 namespace {

@@ -8,7 +8,7 @@
 #include "edge/shared/gateway.h"
 #include "edge/topic/topics.h"
 #include "facet/queue/api.h"
-#include "facet/queue/orders.h"
+#include "facet/queue/request_batch.h"
 #include "facet/rights/check.h"
 #include "service/feed/channel.h"
 #include "wire/errors/kinds.h"

@@ -2,7 +2,7 @@
 
 #include "base/mutant.h"
 #include "facet/chunk/calls.h"
-#include "facet/file/chores.h"
+#include "facet/file/blob_calls.h"
 
 namespace asterias::edge {
 namespace {

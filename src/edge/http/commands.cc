@@ -4,7 +4,7 @@
 
 #include "core/store/reply/map.h"
 #include "edge/http/api.h"
-#include "edge/http/members.h"
+#include "edge/http/route.h"
 
 namespace asterias::edge_http {
 namespace {

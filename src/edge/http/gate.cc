@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <array>
 
-#include "edge/shared/users/authorization.h"
+#include "edge/shared/users/logins.h"
 #include "facet/rights/check.h"
 #include "port/sync.h"
-#include "proto/http/host.h"
+#include "proto/http/request.h"
 #include "proto/resp/errors.h"
 #include "wire/json/json.h"
 

@@ -1,4 +1,5 @@
-// edge/http/route.h: HTTP requests, responses, and the routes that map paths to handlers.
+// edge/http/route.h: HTTP requests, responses and routes, and how a request becomes the words of a
+// command.
 #pragma once
 
 #include <functional>
@@ -7,12 +8,15 @@
 #include <string>
 
 #include "edge/shared/guard.h"
+#include "facet/parse/grammar.h"
 #include "port/task.h"
 #include "proto/http/request.h"
 #include "proto/trace/context.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_http {
+
+// HTTP requests, responses, and the routes that map paths to handlers.
 
 inline constexpr std::string_view kJson = "application/json";
 inline constexpr std::string_view kProblem = "application/problem+json";
@@ -96,5 +100,12 @@ Route file_route(std::string path, std::string_view type, const Bytes& content);
 
 // Returns true if `condition`, the value of an If-None-Match header, matches the ETag `tag`.
 bool names_tag(std::string_view condition, std::string_view tag);
+
+// Turns an HTTP request into the words of a command of a command table.
+// Threading: a pure function.
+
+// A write has its named arguments in a JSON object in the body. A read has them in the query
+// string, and so does a command that takes the whole body as its value. Errors: InvalidArgument.
+Result<resp::Request> words_of(const grammar::Command& command, const Request& request);
 
 }  // namespace asterias::edge_http

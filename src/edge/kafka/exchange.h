@@ -7,10 +7,42 @@
 #include "edge/kafka/parts.h"
 #include "edge/kafka/records/refusals.h"
 #include "facet/rights/acls.h"
+#include "port/shard.h"
+#include "port/sync.h"
 #include "proto/kafka/messages.h"
 #include "proto/kafka/scram.h"
 
 namespace asterias::edge_kafka {
+
+// Divides a long loop of a handler into turns of the event loop.
+//
+//     for (Pacer pacer(shard); ...;) {
+//         if (pacer.is_due()) co_await pacer.pause();
+//
+// Threading: one shard.
+class Pacer {
+public:
+    // `shard` outlives this object.
+    explicit Pacer(port::Shard& shard) : shard_(shard), since_(read()) {}
+
+    bool is_due() const { return read() - since_ >= kWorkOfTurn; }
+    // Waits as long as the work has taken, so that one request gets at most half of the shard.
+    port::Task<> pause() {
+        co_await port::sleep(shard_, read() - since_);
+        since_ = read();
+    }
+
+private:
+    static constexpr Duration kWorkOfTurn = milliseconds(1);
+
+    Instant read() const {
+        const auto stopwatch = shard_.clock().stopwatch();
+        return stopwatch ? stopwatch() : shard_.clock().now();
+    }
+
+    port::Shard& shard_;
+    Instant since_;
+};
 
 using kafka::Api, kafka::ApiKey, kafka::Code, kafka::Fault, rights::Action;
 

@@ -6,7 +6,6 @@
 #include "edge/kafka/cluster/brokers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/records/appends.h"
-#include "edge/kafka/records/intake.h"
 #include "edge/kafka/store.h"
 #include "edge/shared/users/logins.h"
 #include "port/scope.h"

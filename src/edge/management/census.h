@@ -1,7 +1,5 @@
-// edge/management/census.h: asks all nodes about their AMQP connections, and joins the pages.
-// 1. The nodes are asked at the same time, and the pages of one node one after the other.
-// 2. A node to which this node has no connection on any shard counts as down, and is left out.
-// Threading: one shard.
+// edge/management/census.h: the census of the AMQP connections of all nodes, and the commands
+// AMQP.* that answer from it.
 #pragma once
 
 #include <map>
@@ -11,6 +9,10 @@
 
 namespace asterias::edge_management {
 
+// Asks all nodes about their AMQP connections, and joins the pages.
+// 1. The nodes are asked at the same time, and the pages of one node one after the other.
+// 2. A node to which this node has no connection on any shard counts as down, and is left out.
+// Threading: one shard.
 struct Census {
     std::vector<management::Connection> connections{};  // by node, then by shard and age
     std::map<NodeId, management::Node> nodes{};         // for Depth::Node

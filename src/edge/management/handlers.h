@@ -34,7 +34,7 @@ bool wants_rates(const Visit& visit, const Listing& listing);
 json::Object depths_of(const Counts& counts, const std::optional<PerSecond>& rates);
 json::Object stats_of(const Counts& counts, const std::optional<PerSecond>& rates);
 
-// messages.cc
+// queues.cc
 Handler publish_message, get_messages;
 
 // exchanges.cc
@@ -48,7 +48,7 @@ inline std::string_view exchange_in(const std::string& name) {
     return name == "amq.default" ? std::string_view() : name;
 }
 
-// bindings.cc. A binding's path has its source, "q" or "e", its destination and its key.
+// exchanges.cc. A binding's path has its source, "q" or "e", its destination and its key.
 Handler list_bindings, list_queue_bindings, list_source_bindings, list_destination_bindings,
     list_bindings_between, get_binding, post_binding, delete_binding;
 // The name is that of the destination queue. Its local part is empty for a binding to an exchange.
@@ -61,7 +61,7 @@ Job<Words> all_vhosts(Visit& visit);
 // The name and the metadata.
 Job<json::Object> describe_vhost(Visit& visit, const std::string& host);
 
-// policies.cc. The path says whether they are operator policies.
+// vhosts.cc. The path says whether they are operator policies.
 Handler list_policies, get_policy, put_policy, delete_policy;
 Job<> each_policy(Visit& visit, bool of_operator, TakeRow take);
 

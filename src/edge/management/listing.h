@@ -6,7 +6,7 @@
 #pragma once
 
 #include "edge/management/visit.h"
-#include "proto/regex/selector.h"
+#include "proto/regex/pattern.h"
 
 namespace asterias::edge_management {
 

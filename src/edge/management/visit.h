@@ -10,14 +10,35 @@
 #include "edge/http/route.h"
 #include "edge/management/census.h"
 #include "edge/management/rates.h"
-#include "edge/management/standing.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/users/account.h"
 #include "facet/queue/api.h"
 #include "facet/queue/names.h"
 #include "port/co_try.h"
 #include "wire/json/json.h"
 
 namespace asterias::edge_management {
+
+// Which routes of the management API a user may call. RabbitMQ's tags decide that, and so do the
+// user's own rules: each gives the tag that shows no more than they do.
+// Threading: pure functions.
+
+// These stand for the tags management, monitoring, policymaker and administrator.
+enum class Right : uint8_t { Manage, Monitor, SetPolicies, Administer };
+
+struct Standing {
+    bool manages = false, monitors = false, sets_policies = false, administers = false;
+
+    bool has(Right right) const;
+    // The fewest tags that give this standing.
+    std::vector<std::string> tags() const;
+};
+
+Standing standing_of(const edge::User& user);
+// Whether the user may see the queues, exchanges, bindings and policies of the virtual host.
+bool may_use_vhost(const edge::User& user, const Standing& standing, std::string_view host);
+// RabbitMQ's reason for a user that lacks the right.
+std::string_view refusal_of(Right right);
 
 using edge_http::Response;
 using Words = std::vector<std::string>;

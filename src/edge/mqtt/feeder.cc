@@ -1,11 +1,11 @@
 // The worker that moves the messages of MQTT feeds, while this node leads @mqtt. One transaction
 // puts the first messages of a feed into its queue or topic, and removes them from the feed. It
 // fails if they are no longer the first, so each moves once, even if two nodes try.
-#include "edge/mqtt/holder.h"
+#include "edge/mqtt/gateway_lease.h"
 #include "edge/shared/worker.h"
 #include "facet/queue/api.h"
 #include "facet/topic_commands/api.h"
-#include "proto/trace/carrier.h"
+#include "proto/trace/context.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_mqtt {

@@ -1,8 +1,8 @@
 #include <gtest/gtest.h>
 
-#include "edge/mqtt/arrivals.h"
 #include "edge/mqtt/limits.def"
-#include "edge/mqtt/waiting_room.h"
+#include "edge/mqtt/outbox.h"
+#include "edge/mqtt/relay.h"
 #include "runtime/sim/test_support.h"
 
 namespace asterias::edge_mqtt::order_test {

@@ -1,7 +1,7 @@
 // edge/mqtt/parts.h: the state that the connections of one MQTT door share, and their limits.
 #pragma once
 
-#include "edge/mqtt/holder.h"
+#include "edge/mqtt/gateway_lease.h"
 #include "edge/mqtt/limits.def"
 #include "edge/mqtt/relay.h"
 #include "edge/mqtt/statistics.h"

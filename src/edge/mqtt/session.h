@@ -11,7 +11,6 @@
 
 #include "edge/mqtt/outbox.h"
 #include "edge/mqtt/parts.h"
-#include "edge/mqtt/waiting_room.h"
 
 namespace asterias::edge_mqtt {
 

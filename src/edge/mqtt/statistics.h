@@ -5,7 +5,7 @@
 // Threading: one shard.
 #pragma once
 
-#include "edge/mqtt/holder.h"
+#include "edge/mqtt/gateway_lease.h"
 #include "edge/mqtt/relay.h"
 
 namespace asterias::edge_mqtt {

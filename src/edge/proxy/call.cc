@@ -2,7 +2,7 @@
 
 #include "edge/proxy/exchange.h"
 #include "edge/proxy/heads.h"
-#include "edge/shared/trace/hop.h"
+#include "edge/shared/trace/tracer.h"
 #include "facet/route/requests.h"
 #include "proto/http/message.h"
 

@@ -2,11 +2,56 @@
 
 #include "edge/names/feature.h"
 #include "edge/proxy/call.h"
+#include "edge/proxy/exchange.h"
 #include "edge/proxy/heads.h"
 #include "edge/proxy/session.h"
-#include "edge/proxy/tunnel.h"
 
 namespace asterias::edge_proxy {
+
+// One connection of a TCP route. Each side can stop sending and continue to read. Threading: one
+// shard.
+class Tunnel final : public Guest, private port::ConnectionHandler, private Receiver {
+public:
+    Tunnel(ProxyParts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
+           RoutePtr route);
+    ~Tunnel() override;
+
+    std::optional<edge::Sighting> sighting() const override {
+        return edge::Sighting{
+            connection_->peer(), began_, {}, {}, "TCP port " + std::to_string(route_->port)};
+    }
+    // A tunnel has no request boundary to wait for, so it ends at once.
+    void finish() override { end(); }
+
+private:
+    void connect();
+    port::Consumed on_data(const Bytes& available) override;
+    void on_end_of_stream() override { exchange_.end_request(); }
+    void on_closed(const Error&) override { end(); }
+    void on_drained() override;
+
+    void on_head(const http::Message&, std::string_view) override;
+    void on_piece(const Bytes& piece) override;
+    void on_half_closed() override { connection_->end_output(); }
+    void on_room() override { connection_->pause_reading(false); }
+    void on_end() override;
+    void on_failure(const Refusal& refusal) override;
+    void refuse(std::string_view cause);
+    void end();
+
+    ProxyParts& parts_;
+    const uint64_t id_;
+    const Instant began_ = parts_.now();
+    const std::unique_ptr<port::Connection> connection_;
+    const RoutePtr route_;
+    const std::string address_;
+    Exchange exchange_{parts_, *this};
+    std::unique_ptr<Access> access_;  // only for an access log in JSON
+    bool is_flushing_ = false, has_ended_ = false;
+    edge::Timer patience_{parts_.shard};
+    edge::Anchor<Tunnel> anchor_{*this};
+};
+
 namespace {
 
 constexpr Duration kListenAgain = seconds(1), kRefreshAfter = milliseconds(1);
@@ -188,6 +233,109 @@ port::Task<> Door::close() {
 }
 
 }  // namespace
+
+Tunnel::Tunnel(ProxyParts& parts, uint64_t id, std::unique_ptr<port::Connection> connection,
+               RoutePtr route)
+    : parts_(parts),
+      id_(id),
+      connection_(std::move(connection)),
+      route_(std::move(route)),
+      address_(address_of(connection_->peer())) {
+    ++parts_.clients;
+    parts_.board.connections.add(1);
+    if (parts_.options.log_access && parts_.logs_json())
+        access_ = std::make_unique<Access>(Access{.address = address_,
+                                                  .protocol = "TCP",
+                                                  .route = std::string(route_->name()),
+                                                  .service = route_->service,
+                                                  .is_encrypted = route_->tls,
+                                                  .status = 0,
+                                                  .began = parts_.now()});
+    connection_->pause_reading(true);
+    connection_->start(*this);
+    const Sender sender{nullptr, address_, ""};
+    std::vector<Limiter::Claim> claims;
+    Limiter::add_claims(claims, route_->key, route_->limit, sender);
+    if (const auto target = parts_.targets.find(route_->service, parts_.now()))
+        Limiter::add_claims(claims, (*target)->key, (*target)->policy.limit, sender);
+    parts_.plan_sweep();
+    parts_.limiter.take(std::move(claims), [weak = anchor_.weak()](Duration wait) {
+        Tunnel* self = weak.get();
+        if (self && !self->has_ended_)
+            wait > Duration() ? self->refuse("rate-limit") : self->connect();
+    });
+}
+
+Tunnel::~Tunnel() {
+    if (access_) parts_.log_access(*access_);
+    --parts_.clients;
+    parts_.board.connections.add(-1);
+}
+
+void Tunnel::connect() {
+    auto target = parts_.targets.find(route_->service, parts_.now());
+    if (!target) return refuse(target.error().cause);
+    exchange_.start({.target = std::move(*target),
+                     .sender = {nullptr, address_, ""},
+                     .caller = route_->key,
+                     .has_body = true,
+                     .asks_http2 = route_->http2,
+                     .client = &connection_->peer()});
+}
+
+void Tunnel::refuse(std::string_view cause) {
+    if (access_) access_->error = cause;
+    end();
+}
+
+void Tunnel::on_head(const http::Message&, std::string_view) {
+    if (access_) access_->instance = exchange_.instance();
+    on_room();
+}
+
+void Tunnel::on_failure(const Refusal& refusal) {
+    if (access_) access_->error = refusal.cause;
+    if (access_) access_->instance = exchange_.instance();
+    exchange_.cancel();
+    on_end();
+}
+
+port::Consumed Tunnel::on_data(const Bytes& available) {
+    exchange_.send(available);
+    if (exchange_.is_full()) connection_->pause_reading(true);
+    return {available.size(), 0};
+}
+
+void Tunnel::on_piece(const Bytes& piece) {
+    if (access_) access_->bytes += piece.size();
+    pass_on(connection_->out(), piece);
+    if (connection_->unsent() <= kWindowBytes) return;
+    exchange_.pause(true);
+    connection_->drain_to(kWindowBytes / 2);
+}
+
+void Tunnel::on_drained() {
+    if (has_ended_) return;
+    const size_t mark = is_flushing_ ? 0 : kWindowBytes / 2;
+    if (connection_->unsent() > mark) return connection_->drain_to(mark);
+    if (!is_flushing_) return exchange_.pause(false);
+    connection_->close_after_flush();
+    end();
+}
+
+void Tunnel::on_end() {
+    is_flushing_ = true;
+    connection_->pause_reading(true);
+    patience_.start(parts_.options.idle_timeout, [this] { end(); });
+    on_drained();
+}
+
+void Tunnel::end() {
+    if (std::exchange(has_ended_, true)) return;
+    connection_->pause_reading(true);
+    exchange_.cancel();
+    parts_.dismiss(id_);
+}
 
 std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     if (!options.board)

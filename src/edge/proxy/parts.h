@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/prng.h"
-#include "edge/certificate/shelf.h"
+#include "edge/certificate/certificate_store.h"
 #include "edge/proxy/http2/trunk.h"
 #include "edge/proxy/ingress/access_log.h"
 #include "edge/proxy/limiter.h"

@@ -8,7 +8,7 @@
 #include "edge/proxy/exchange.h"
 #include "edge/proxy/ingress/listeners.h"
 #include "edge/proxy/login.h"
-#include "edge/shared/trace/hop.h"
+#include "edge/shared/trace/tracer.h"
 #include "proto/http/server.h"
 
 namespace asterias::edge_proxy {

@@ -1,8 +1,8 @@
-#include "edge/proxy/http2/upload_share.h"
-
 #include <deque>
 
 #include <gtest/gtest.h>
+
+#include "edge/proxy/http2/session.h"
 
 namespace asterias::edge_proxy {
 namespace {

@@ -4,8 +4,8 @@
 #include <map>
 #include <memory>
 
-#include "edge/resp/budgets.h"
 #include "edge/resp/failover/sentinel.h"
+#include "edge/resp/intake.h"
 #include "edge/resp/tracking.h"
 
 namespace asterias::edge_resp {

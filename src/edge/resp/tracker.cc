@@ -1,6 +1,7 @@
 #include "edge/resp/tracker.h"
 
 #include "core/store/evaluation.h"
+#include "edge/resp/client.h"
 #include "edge/resp/limits.def"
 #include "edge/resp/session.h"
 #include "facet/script/call.h"
@@ -80,6 +81,42 @@ std::string overlap(const std::vector<Bytes>& known, const std::vector<Bytes>& a
 }
 
 }  // namespace
+
+Client* connection_of(const Gateway& gateway, uint64_t id) {
+    auto* client = dynamic_cast<Client*>(gateway.find(id));
+    return client && !client->ended ? client : nullptr;
+}
+
+void push_invalidation(Client& target, const Invalidation& keys, bool is_redirected) {
+    const bool is_resp3 = target.version == resp::ProtocolVersion::Resp3;
+    if (target.ended || (!is_resp3 && !(is_redirected && target.details().subscribed()))) return;
+    resp::ReplyWriter out(target.pushes.out(), target.version);
+    out.push(is_resp3 ? 2 : 3);
+    if (!is_resp3) out.bulk("message");
+    out.bulk(is_resp3 ? "invalidate" : "__redis__:invalidate");
+    keys ? out.array(keys->size()) : out.null();
+    if (keys)
+        for (const Bytes& key : *keys)
+            out.bulk(key);
+    target.pushes.enforce_limit();
+}
+
+void visit_target(Client& client, uint64_t target, std::vector<Invalidation> invalidations,
+                  TargetSeen seen) {
+    const ShardId home = client.gateway.shard.id();
+    client.gateway.about.visit(
+        {client.gateway.shard_of(target), home},
+        [home, id = client.id, target, invalidations = std::move(invalidations),
+         seen = std::move(seen), user = std::optional<std::string>()](Gateway& gateway) mutable {
+            if (gateway.shard.id() == home) {
+                if (Client* asker = connection_of(gateway, id)) seen(*asker, user);
+            } else if (Client* found = connection_of(gateway, target)) {
+                user = found->user.name;
+                for (const Invalidation& keys : invalidations)
+                    push_invalidation(*found, keys, true);
+            }
+        });
+}
 
 Tracker::Tracker(Client& client)
     : client_(client), table_(client.door.tracking), timer_(client.gateway.shard) {

@@ -1,7 +1,7 @@
 // The operations on buckets, and the listings.
 #include "base/ascii.h"
 #include "edge/s3/attributes.h"
-#include "edge/s3/operations.h"
+#include "edge/s3/call.h"
 #include "edge/s3/rights/acls.h"
 #include "edge/s3/transfer.h"
 #include "edge/s3/versions.h"

@@ -136,4 +136,10 @@ Checked<T> checked(file::FileOutcome<T> outcome) {
     return outcome ? Checked<T>(std::move(*outcome)) : std::unexpected(fault_of(outcome.error()));
 }
 
+// A coroutine for each s3::Operation. It responds, or returns the fault that the door then sends.
+// The call outlives the task.
+
+#define OPERATION(id, handler, ...) Served handler(S3Call& call);
+#include "proto/s3/operations.def"
+
 }  // namespace asterias::edge_s3

@@ -4,13 +4,13 @@
 
 #include "edge/s3/browser/cors.h"
 #include "edge/s3/browser/form.h"
-#include "edge/s3/operations.h"
+#include "edge/s3/call.h"
 #include "edge/s3/request_ids.h"
 #include "edge/shared/gateway.h"
 #include "edge/web/server.h"
 #include "edge/webhdfs/handler.h"
-#include "proto/http/host.h"
-#include "proto/s3/browser/display.h"
+#include "proto/http/request.h"
+#include "proto/s3/browser/cors.h"
 
 namespace asterias::edge_s3 {
 namespace {

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "base/ascii.h"
-#include "core/users/given_keys.h"
+#include "core/users/users.h"
 #include "edge/http/api.h"
 #include "edge/shared/users/logins.h"
 #include "facet/file_commands/api.h"

@@ -1,9 +1,9 @@
 // The operations of multipart uploads. The checksum of a part is stored as "crc32:TEXT".
 #include "base/ascii.h"
 #include "edge/s3/attributes.h"
+#include "edge/s3/call.h"
 #include "edge/s3/lifecycle/lifecycle.h"
 #include "edge/s3/limits.def"
-#include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/dates.h"

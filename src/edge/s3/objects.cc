@@ -1,8 +1,8 @@
 // The operations on whole objects.
 #include "edge/file/download.h"
 #include "edge/s3/attributes.h"
+#include "edge/s3/call.h"
 #include "edge/s3/lifecycle/lifecycle.h"
-#include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/dates.h"

@@ -1,5 +1,4 @@
-// edge/s3/versions.h: how operations select a version of an object, and set and show its tags and
-// its lock. The call must outlive the tasks. Threading: one shard.
+// edge/s3/versions.h: the versions of an object, and the operations on tags and object lock.
 #pragma once
 
 #include "edge/s3/call.h"

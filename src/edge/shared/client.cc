@@ -3,15 +3,15 @@
 #include <algorithm>
 
 #include "core/store/fence.h"
-#include "edge/shared/bulk/commands.h"
 #include "edge/shared/cluster/wait_command.h"
+#include "edge/shared/commands/bulk.h"
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/feed/feed_command.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/acl.h"
 #include "edge/shared/users/permits.h"
 #include "facet/rights/check.h"
-#include "facet/stream/blocking.h"
+#include "facet/stream/read.h"
 
 namespace asterias::edge {
 namespace {

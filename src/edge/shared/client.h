@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
+#include "edge/shared/budgets.h"
 #include "edge/shared/commands/consistency.h"
-#include "edge/shared/pause.h"
 #include "edge/shared/records/recorder.h"
 #include "edge/shared/request.h"
 #include "edge/shared/users/logins.h"

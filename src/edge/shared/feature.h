@@ -5,7 +5,7 @@
 #pragma once
 
 #include "edge/shared/context.h"
-#include "service/execute/placer.h"
+#include "service/execute/script_gateway.h"
 
 namespace asterias::edge {
 

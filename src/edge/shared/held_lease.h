@@ -7,14 +7,41 @@
 // Threading: one shard.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <string>
 
+#include "base/awake.h"
 #include "core/store/command.h"
-#include "edge/shared/awake_timer.h"
 #include "edge/shared/lifetime.h"
 
 namespace asterias::edge {
+
+// A timer that does not count the time in which its node stands still (base/awake.h). Threading:
+// one shard.
+class AwakeTimer {
+public:
+    explicit AwakeTimer(port::Shard& shard) : shard_(shard), timer_(shard) {
+        clock_.set_interval(kStep);
+    }
+
+    // While the timer does not run, this time may stand still, too.
+    Instant now() { return clock_.look(shard_.clock().now()); }
+    // `end` is an instant of now(). The call may destroy the timer.
+    template <typename Call>
+    void start(Instant end, Call call) {
+        timer_.start(std::clamp(end - now(), Duration::zero(), kStep),
+                     [this, end, call] { now() >= end ? call() : start(end, call); });
+    }
+    void cancel() { timer_.cancel(); }
+
+private:
+    static constexpr Duration kStep = milliseconds(500);
+
+    port::Shard& shard_;
+    AwakeClock clock_;
+    Timer timer_;
+};
 
 class HeldLease {
 public:

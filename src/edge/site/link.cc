@@ -4,7 +4,7 @@
 
 #include "base/text.h"
 #include "core/site/limits.def"
-#include "core/site/messages.h"
+#include "core/site/roles.h"
 #include "edge/shared/http_client.h"
 #include "port/co_try.h"
 #include "wire/json/json.h"

@@ -1,6 +1,6 @@
 #include "edge/site/route.h"
 
-#include "core/site/messages.h"
+#include "core/site/roles.h"
 #include "edge/site/link.h"
 #include "service/site/driver.h"
 

@@ -2,7 +2,6 @@
 // commands TOPIC.* run in several steps.
 #include "edge/shared/gateway.h"
 #include "edge/topic/routes.h"
-#include "edge/topic/script_placer.h"
 #include "edge/topic/steps.h"
 
 namespace asterias::edge {

@@ -12,6 +12,7 @@
 
 #include "edge/topic/topics.h"
 #include "facet/topic_commands/requests.h"
+#include "service/execute/script_gateway.h"
 
 namespace asterias::edge {
 
@@ -73,5 +74,12 @@ Result<> check_partition(const topic::Topic& topic, int32_t partition);
 kv::Command commit_of(const topic::Topic& topic, const std::string& group,
                       const topic_commands::Cursor& offsets,
                       const topic_commands::Cursor& expected = {}, const Bytes& metadata = {});
+
+// Turns the calls of TOPIC.APPEND and TOPIC.COMMIT in a script into calls to their groups, as
+// routes.h does for a transaction, and checks Kafka's ACLs for them.
+
+// `routes` lives as long as the gateway. `client` has sent the script, under the name `identity`.
+std::unique_ptr<execute::Placer> make_topic_placer(Gateway& gateway, TopicRoutes& routes,
+                                                   uint64_t client, kv::ClientRequest identity);
 
 }  // namespace asterias::edge

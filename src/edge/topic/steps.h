@@ -54,7 +54,7 @@ private:
     Anchor<TopicSteps> anchor_{*this};
 };
 
-// These functions are defined in read.cc, survey.cc and change.cc, respectively.
+// These functions are defined in read.cc, commands.cc and commands.cc, respectively.
 std::unique_ptr<Steps> read_topic(Client& client, topic_commands::Request request, size_t bytes);
 std::unique_ptr<Steps> survey_topics(Client& client, topic_commands::Request request, size_t bytes);
 std::unique_ptr<Steps> change_topic(Client& client, topic_commands::Request request, size_t bytes);

@@ -6,12 +6,59 @@
 
 #include "base/backoff.h"
 #include "edge/shared/drain.h"
+#include "edge/shared/http_client.h"
+#include "edge/shared/trace/settings.h"
 #include "edge/shared/worker.h"
-#include "edge/trace/collector.h"
 #include "edge/trace/limits.def"
+#include "port/net.h"
+#include "port/scope.h"
+#include "proto/trace/otlp.h"
 
 namespace asterias::edge_trace {
+
+// The HTTP/1.1 connection to a collector, which is kept between requests.
+// Threading: one shard.
+class Collector final {
+public:
+    struct Response {
+        int status = 0;         // 0 if no response has arrived
+        std::string trouble{};  // why none has arrived
+        std::string body{};
+        Duration retry_after{};
+    };
+    using Done = std::function<void(const Response&)>;
+
+    // Requires: the settings are valid, and name an endpoint. `done` may call post().
+    Collector(port::Shard& shard, const edge::TraceSettings& settings, std::string_view version,
+              Done done);
+
+    // Requires: `done` was called for the previous request. It is never called inside post().
+    void post(Bytes body);
+    // Abandons the current request, and waits for an attempt to connect.
+    port::Task<> close();
+    const std::string& authority() const { return endpoint_.authority; }
+
+private:
+    port::Task<> run(Bytes body);
+    port::Task<Response> exchange(Bytes body);
+    // Sets `client_`. The context of an error says why no request can be sent.
+    port::Task<Result<>> dial();
+
+    port::Shard& shard_;
+    const http::Endpoint endpoint_;
+    port::ServerTrust trust_;
+    edge::HttpClient::Request request_;  // without a body
+    const Done done_;
+    std::optional<edge::HttpClient> client_;
+    size_t failed_dials_ = 0;  // chooses among the addresses of the name
+    edge::Timer timer_{shard_};
+    port::Scope scope_{shard_};
+};
+
 namespace {
+
+constexpr Duration kDialTime = seconds(3);
+constexpr size_t kResponseBytesMost = 128 * 1024;
 
 constexpr size_t kRequestBytesGoal = 512 * 1024;
 constexpr Duration kFailureReportedAfter = seconds(10), kDropRemembered = seconds(600);
@@ -175,6 +222,94 @@ std::vector<admin::Finding> Exporter::findings() const {
 }
 
 }  // namespace
+
+Collector::Collector(port::Shard& shard, const edge::TraceSettings& settings,
+                     std::string_view version, Done done)
+    : shard_(shard),
+      endpoint_(trace::read_endpoint(settings.endpoint).value()),
+      trust_{.name = {},
+             .authorities = settings.ca,
+             .own_certificates = settings.certificate,
+             .own_key = settings.key},
+      request_{
+          .target = endpoint_.target,
+          .headers = {{"Host", endpoint_.authority}, {"Content-Type", "application/x-protobuf"}},
+          .limits = {.total_bytes = kResponseBytesMost},
+          .timeout = kResponseTimeMax},
+      done_(std::move(done)) {
+    const http::Pairs headers = trace::read_headers(settings.headers).value();
+    bool has_agent = false;
+    for (const auto& [name, value] : headers) {
+        request_.headers.emplace_back(name, value);
+        has_agent |= http::is_named(name, "user-agent");
+    }
+    if (!has_agent) request_.headers.emplace_back("User-Agent", "asterias/" + std::string(version));
+}
+
+void Collector::post(Bytes body) {
+    if (!scope_.stop_requested()) scope_.spawn("trace.post", run(std::move(body)));
+}
+
+port::Task<> Collector::close() {
+    scope_.request_stop();
+    timer_.cancel();
+    if (client_) client_->cancel();
+    co_await scope_.close();
+    client_.reset();
+}
+
+// An exchange can fail without a suspension, so a timer keeps the call of `done_` out of post().
+port::Task<> Collector::run(Bytes body) {
+    const Response response = co_await exchange(std::move(body));
+    if (client_ && !client_->is_reusable()) client_.reset();
+    if (!scope_.stop_requested()) timer_.start(Duration(), [this, response] { done_(response); });
+}
+
+port::Task<Collector::Response> Collector::exchange(Bytes body) {
+    if (!client_ || !client_->is_reusable()) {
+        client_.reset();
+        const Result<> dialed = co_await dial();
+        if (!dialed) co_return Response{.trouble = dialed.error().context};
+    }
+    edge::HttpClient::Request request = request_;
+    request.body = std::move(body);
+    const http::Response response = co_await client_->send(std::move(request));
+    // A status that has arrived counts even if its body fails, so that accepted spans are not
+    // sent twice.
+    if (response.status == 0)
+        co_return Response{
+            .trouble = response.failure->code == Errc::Corrupt
+                           ? "it does not speak HTTP/1.1, so the port may be that for gRPC or TLS"
+                           : response.failure->context};
+    const uint64_t wait = http::number_of(response.header("retry-after")).value_or(0);
+    co_return Response{
+        .status = response.status,
+        .body = response.body.str(),
+        .retry_after = seconds(static_cast<int64_t>(std::min<uint64_t>(wait, 3600)))};
+}
+
+// The name is resolved for each connection, because a collector may move.
+port::Task<Result<>> Collector::dial() {
+    const port::Address named{endpoint_.host, endpoint_.port};
+    const auto addresses = co_await shard_.net().look_up(named, kDialTime);
+    if (scope_.stop_requested()) co_return fail(Errc::Cancelled, "the node is stopping");
+    if (!addresses || addresses->empty())
+        co_return fail(Errc::Unavailable, "its name cannot be resolved");
+    const port::Address address = (*addresses)[failed_dials_ % addresses->size()];
+    trust_.name = address.host == endpoint_.host ? "" : endpoint_.host;
+    Result<std::unique_ptr<port::Connection>> made;
+    if (endpoint_.has_tls)
+        made = co_await shard_.net().connect_tls(address, trust_, kDialTime);
+    else
+        made = co_await shard_.net().connect_plain(address, kDialTime);
+    if (scope_.stop_requested()) co_return fail(Errc::Cancelled, "the node is stopping");
+    if (!made) {
+        ++failed_dials_;
+        co_return fail(Errc::Unavailable, made.error().describe());
+    }
+    client_.emplace(shard_, std::move(*made));
+    co_return Result<>();
+}
 
 std::unique_ptr<edge::Worker> make_exporter(edge::Gateway& gateway) {
     return std::make_unique<Exporter>(gateway);

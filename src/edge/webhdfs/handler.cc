@@ -2,13 +2,87 @@
 
 #include <algorithm>
 
+#include "edge/file/download.h"
+#include "edge/file/upload.h"
+#include "edge/shared/gateway.h"
+#include "edge/shared/users/logins.h"
+#include "edge/web/exchange.h"
 #include "edge/webhdfs/limits.def"
-#include "edge/webhdfs/login.h"
-#include "edge/webhdfs/transfer.h"
+#include "edge/webhdfs/request.h"
+#include "edge/webhdfs/tree.h"
+#include "port/sync.h"
+#include "proto/http/url.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_webhdfs {
+
+// Who sends a request. The parameter user.name is no login, and is ignored.
+//
+// A client sends HTTP Basic, a token, or a certificate. Hadoop's client can send none of the first
+// two by itself, but it can fetch a bearer token by OAuth 2. So op=TOKEN gives the user and the
+// password back in that form, and each later request is checked as if it had them as Basic.
+// Threading: one shard. The references outlive the tasks.
+class Login {
+public:
+    explicit Login(edge::Gateway& gateway) : gateway_(gateway), wrong_passwords_(gateway.log) {}
+
+    port::Task<Answered<edge::User>> user_of(edge_web::Exchange& exchange);
+    // Reads the form of op=TOKEN, and returns the JSON of the answer.
+    port::Task<Answered<std::string>> grant_token(edge_web::Exchange& exchange);
+
+private:
+    port::Task<Answered<edge::User>> check(edge_web::Exchange& exchange, edge::Credentials given);
+    edge::Logins logins() const { return {gateway_.shard, gateway_.options.guard, "webhdfs"}; }
+    bool has_users() const;
+
+    edge::Gateway& gateway_;
+    edge::WrongPasswordLog wrong_passwords_;
+};
+
+// OPEN and CREATE. As in HDFS, each takes two requests: the first is checked and redirected, and
+// the second carries the bytes. Threading: one shard.
+
+// One request of a user who has logged in. It outlives the task that receives it.
+struct Visit {
+    edge_web::Exchange& exchange;
+    const Request& request;
+    Tree& tree;
+
+    void respond(std::string_view json) const {
+        exchange.respond(200, {{"Content-Type", "application/json"}}, json);
+    }
+};
+
+// These respond, unless they return a problem.
+port::Task<Answered<>> open_file(const Visit& visit);
+port::Task<Answered<>> create_file(const Visit& visit);
+
 namespace {
+
+constexpr int kTokenSeconds = 24 * 3600;
+
+// Refuses an anonymous request that may come from a foreign web page through DNS rebinding.
+Answered<edge::User> unless_lured(edge::User user, const edge_web::Exchange& exchange) {
+    if (auto why = user.is_guest ? exchange.doubt_about_page() : std::nullopt)
+        return problem(HdfsError::Denied, std::move(*why));
+    return user;
+}
+
+Answered<> redirect(const Visit& visit, const std::string& added) {
+    const http::Head& head = visit.exchange.head();
+    const auto host = head.header("host");
+    if (!host) return problem(HdfsError::Invalid, "the request needs the header Host");
+    std::string url = (visit.exchange.is_encrypted() ? "https://" : "http://") +
+                      std::string(*host) + head.path + "?" + added;
+    for (const auto& [name, value] : visit.request.parameters)
+        if (name != "noredirect" && name != "data")
+            url += "&" + http::percent_encoded(name) + "=" + http::percent_encoded(value);
+    if (TRY(visit.request.flag("noredirect")))
+        visit.respond(json::Object().add("Location", url).text());
+    else
+        visit.exchange.respond(307, {{"Location", url}});
+    return {};
+}
 
 // Hadoop divides a file among its tasks by this size.
 constexpr uint64_t kBlockBytes = uint64_t{128} << 20;
@@ -268,6 +342,137 @@ private:
 };
 
 }  // namespace
+
+bool Login::has_users() const { return logins().has_users_or_is_closed(); }
+
+port::Task<Answered<edge::User>> Login::user_of(edge_web::Exchange& exchange) {
+    if (exchange.head().header("origin"))
+        co_return problem(HdfsError::Denied, "a web page may not use WebHDFS");
+    const auto header = exchange.head().header("authorization");
+    auto given = edge::credentials_in(header.value_or(""));
+    std::string_view token = header.value_or("");
+    if (!given && http::is_named(http::cut(token, " "), "bearer"))
+        given = edge::credentials_in("Basic " + std::string(token));
+    if (given && has_users()) co_return co_await check(exchange, std::move(*given));
+    auto user = logins().without_password(exchange.peer());
+    if (!user || (header && has_users()))
+        co_return problem(HdfsError::NoLogin,
+                          "this cluster needs a user and a password, by HTTP Basic or, for "
+                          "Hadoop's client, by the settings dfs.webhdfs.oauth2.*");
+    co_return unless_lured(std::move(*user), exchange);
+}
+
+port::Task<Answered<edge::User>> Login::check(edge_web::Exchange& exchange,
+                                              edge::Credentials given) {
+    using Verdict = edge::Guard::Verdict;
+    const port::PeerIdentity& peer = exchange.peer();
+    port::OneShot<Verdict> checked(gateway_.shard);
+    logins().check(peer, given.name, given.password,
+                   [&checked](Verdict verdict) { checked.set(verdict); });
+    const Verdict verdict = co_await checked;
+    if (verdict == Verdict::Busy)
+        co_return problem(HdfsError::Standby, "too many passwords are being checked; try again");
+    if (auto user = logins().conclude(verdict, peer, given.name, given.password, wrong_passwords_))
+        co_return unless_lured(std::move(*user), exchange);
+    co_await port::sleep(gateway_.shard, edge::wait_after_wrong_password(1));
+    co_return problem(HdfsError::NoLogin, "the user or the password is wrong, or the user is off");
+}
+
+port::Task<Answered<std::string>> Login::grant_token(edge_web::Exchange& exchange) {
+    std::string form;
+    for (;;) {
+        const auto piece = co_await exchange.read();
+        if (!piece) co_return problem(HdfsError::Invalid, piece.error().context);
+        if (piece->empty()) break;
+        if (form.size() + piece->size() > kFormBytesMax)
+            co_return problem(HdfsError::Invalid, "the form is too long (webhdfs-form-bytes-max)");
+        form += piece->view();
+    }
+    edge::Credentials given;
+    for (auto& [name, value] : http::parse_query(form).value_or(http::Pairs())) {
+        if (name == "client_id") given.name = value;
+        if (name == "refresh_token" || name == "client_secret") given.password = value;
+    }
+    if (given.name.empty() || given.password.empty())
+        co_return problem(HdfsError::Invalid,
+                          "the form needs the user as client_id, and the password as "
+                          "refresh_token or client_secret");
+    if (has_users()) {
+        const auto user = co_await check(exchange, given);
+        if (!user) co_return std::unexpected(user.error());
+    }
+    co_return json::Object()
+        .add("access_token", json::to_base64(given.name + ":" + given.password))
+        .add("token_type", "Bearer")
+        .add("expires_in", kTokenSeconds)
+        .text();
+}
+
+// The redirect URL names the version, and Hadoop's client reuses it for each seek. After an error,
+// the client silently retries the original URL at its offset, and so would continue in a newer
+// version. Only UnsupportedOperationException reaches the application.
+port::Task<Answered<>> open_file(const Visit& visit) {
+    const HdfsPath& place = visit.request.place;
+    const uint64_t version = CO_TRY(visit.request.number("version", 0));
+    const edge::Download::Range range{.offset = CO_TRY(visit.request.number("offset", 0)),
+                                      .bytes = CO_TRY(visit.request.number("length", UINT64_MAX))};
+    if (place.key.empty()) co_return problem(HdfsError::NotFound, place.shown() + " is not a file");
+    CO_TRY(visit.tree.require(Tree::Use::Read, place, Tree::Extent::File));
+    const file::Stat stat{place.file()};
+    const auto object = co_await visit.tree.files().ask(stat);
+    if (!object) co_return problem_of(object.error(), place);
+    const bool has_version = visit.request.parameters.contains("version");
+    if (has_version && version != object->entry.version)
+        co_return problem(HdfsError::Unsupported,
+                          place.shown() + " was replaced while it was read; open it again");
+    if (range.offset > object->entry.bytes)
+        co_return problem(HdfsError::BehindEnd, "the offset is behind the end of " + place.shown());
+    if (!has_version) co_return redirect(visit, "version=" + std::to_string(object->entry.version));
+
+    edge::Download download(visit.tree.files(), *object, range, "", visit.tree.application());
+    const uint64_t length = download.left();
+    auto piece = co_await download.read();
+    if (!piece) co_return problem_of(piece.error(), place);
+    visit.exchange.be_patient(kTransferPatience);
+    visit.exchange.begin(
+        200, {{"Content-Type", "application/octet-stream"}, {"X-Content-Type-Options", "nosniff"}},
+        length);
+    while (piece && !piece->empty()) {
+        const bool is_wanted = co_await visit.exchange.write(std::move(*piece));
+        if (!is_wanted) break;
+        piece = co_await download.read();
+    }
+    co_return Answered<>();
+}
+
+port::Task<Answered<>> create_file(const Visit& visit) {
+    const HdfsPath& place = visit.request.place;
+    const bool replaces = CO_TRY(visit.request.flag("overwrite")) ||
+                          http::lower(visit.request.text("createflag")).contains("overwrite");
+    const bool has_data = CO_TRY(visit.request.flag("data"));
+    const bool makes_parent = http::lower(visit.request.text("createparent")) != "false";
+    const file::Folders folders =
+        CO_TRY(co_await visit.tree.prepare_file(place, {replaces, makes_parent}));
+    if (!has_data) co_return redirect(visit, "data=true");
+
+    visit.exchange.be_patient(kTransferPatience);
+    auto key = co_await edge::default_key(visit.tree.files(), place.bucket);
+    if (!key) co_return problem_of(key.error(), place);
+    edge::Upload upload(visit.tree.files(), std::move(*key), visit.tree.application());
+    for (;;) {
+        auto piece = co_await visit.exchange.read();
+        if (!piece) co_return problem(HdfsError::Failed, piece.error().context);
+        if (piece->empty()) break;
+        const auto written = co_await upload.write(std::move(*piece));
+        if (!written) co_return problem_of(written.error(), place);
+    }
+    file::Commit commit{
+        .path = place.file(), .condition = {.is_absent = !replaces}, .folders = folders};
+    const auto entry = co_await upload.finish(std::move(commit));
+    if (!entry) co_return problem_of(entry.error(), place);
+    visit.exchange.respond(201, {});
+    co_return Answered<>();
+}
 
 std::unique_ptr<edge_web::Handler> make_handler(edge::Gateway& gateway) {
     return std::make_unique<WebHdfs>(gateway);

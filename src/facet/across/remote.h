@@ -10,7 +10,7 @@
 
 #include <map>
 
-#include "core/transaction/fetch.h"
+#include "core/transaction/participant.h"
 #include "facet/across/limits.def"
 #include "facet/across/plan.h"
 

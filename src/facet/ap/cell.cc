@@ -116,6 +116,16 @@ uint32_t check_of(const Bytes& key, std::string_view clock) {
     return static_cast<uint32_t>(stable_hash(key.view()) ^ stable_hash(clock));
 }
 
+kv::Item item_of_key(const Bytes& key, const Cell& head) {
+    kv::Record record;
+    record.expiry_ms = head.deadline_ms();
+    if (!head.is_tombstone()) record.value = encode(head);
+    BytesBuilder name(key.size());
+    kv::append_big_endian(name, database_of(key), 2);
+    name.append(user_key_of(key).view());
+    return {kv::Space::Data, name.take(), kv::encode(record)};
+}
+
 }  // namespace
 
 std::map<crdt::Dot, quorum::Version>::const_iterator latest_of(const Versions& versions) {
@@ -254,6 +264,24 @@ std::optional<crdt::VectorClock> parse_context(const Bytes& key, std::string_vie
     const uint32_t check = check_of(key, whole.view().substr(0, in.position()));
     if (in.u32() != check || !in.ok() || !in.at_end()) return std::nullopt;
     return clock;
+}
+
+std::vector<kv::Item> items_of(const std::map<Bytes, Cell>& cells, Bytes& last_key) {
+    const Cell none;
+    std::vector<kv::Item> items;
+    for (const auto& [id, cell] : cells) {
+        if (!cell.has_value()) continue;
+        const Bytes key = key_of(id);
+        if (std::exchange(last_key, key) != key) {
+            const auto head = cells.find(key);
+            items.push_back(item_of_key(key, head == cells.end() ? none : head->second));
+        }
+        if (id == key) continue;
+        const char kind = static_cast<char>(kind_of(id));
+        items.push_back(
+            {kv::Space::Elements, Bytes::copy(kind + element_of(id).str()), encode(cell)});
+    }
+    return items;
 }
 
 }  // namespace asterias::ap

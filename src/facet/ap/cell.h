@@ -9,8 +9,8 @@
 // Threading: values.
 #pragma once
 
-#include "core/dynamo/counter.h"
 #include "core/dynamo/versions.h"
+#include "core/store/items.h"
 #include "facet/ap/ids.h"
 
 namespace asterias::ap {
@@ -63,5 +63,12 @@ std::optional<Cell> decode_cell(const Bytes& state);
 Bytes context_of(const Bytes& key, const crdt::VectorClock& seen);
 // Nothing if the text is not a context of this key.
 std::optional<crdt::VectorClock> parse_context(const Bytes& key, std::string_view text);
+
+// Cells as the items of a backup (docs/internals/formats/backup.md).
+// Threading: pure functions.
+
+// Returns the items of the cells that have a value. `cells` are by id, and have the head of each
+// key. `last_key` is the id of the last key that has got its item, and is updated.
+std::vector<kv::Item> items_of(const std::map<Bytes, Cell>& cells, Bytes& last_key);
 
 }  // namespace asterias::ap

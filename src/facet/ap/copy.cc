@@ -1,6 +1,6 @@
 #include "facet/ap/copy.h"
 
-#include "facet/parse/sequence.h"
+#include "facet/parse/request.h"
 
 namespace asterias::ap {
 namespace {

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/prng.h"
 #include "core/collection/collection.h"
-#include "facet/ap/orders.h"
+#include "facet/ap/request_batch.h"
 
 namespace asterias::ap {
 

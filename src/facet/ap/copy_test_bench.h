@@ -4,10 +4,10 @@
 #include <ranges>
 
 #include "base/check.h"
-#include "core/dynamo/clocks.h"
+#include "core/dynamo/versions.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/all/translate.h"
-#include "facet/ap/orders.h"
+#include "facet/ap/request_batch.h"
 #include "facet/ap/rules.h"
 
 namespace asterias::ap {

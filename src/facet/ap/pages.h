@@ -1,5 +1,5 @@
 // facet/ap/pages.h: what a copy shows of itself to be compared or handed over. Each function
-// answers the verb of its name (orders.h), and changes nothing.
+// answers the verb of its name (request_batch.h), and changes nothing.
 #pragma once
 
 #include "facet/ap/key.h"

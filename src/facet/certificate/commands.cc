@@ -1,8 +1,7 @@
 // The calls on certificates. The leader of @names evaluates them.
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "facet/certificate/calls.h"
 #include "facet/certificate/records.h"
-#include "facet/certificate/schedule.h"
 #include "facet/names/store.h"
 
 namespace asterias::certificate {

@@ -1,13 +1,17 @@
-// facet/certificate/records.h: the certificates of the proxy and the ACME account, as they are
-// stored (docs/internals/formats/names.md). Times are milliseconds since 1970.
-// Threading: values and pure functions.
+// facet/certificate/records.h: the stored certificates of the proxy and the ACME account, and when
+// ACME works on a certificate.
 #pragma once
 
 #include "base/result.h"
+#include "base/time.h"
 #include "facet/certificate/limits.def"
 #include "wire/members.h"
 
 namespace asterias::certificate {
+
+// The certificates of the proxy and the ACME account, as they are stored
+// (docs/internals/formats/names.md). Times are milliseconds since 1970.
+// Threading: values and pure functions.
 
 // The keys of the rules in @names. The prefix is followed by the name of a certificate.
 inline constexpr std::string_view kPrefix = "certificate ", kAccountKey = "acme account";
@@ -80,5 +84,28 @@ Result<> check_name(std::string_view name);
 Result<std::vector<std::string>> read_hosts(std::string_view list);
 // Returns true for a name in lower case that SNI can select, such as "*.shop.example".
 bool is_host(std::string_view text);
+
+// When ACME works on a certificate.
+// 1. A certificate is renewed when a third of its lifetime is left.
+// 2. Let's Encrypt allows five failed validations of a host in an hour. The pauses after failures
+//    allow four attempts in the first hour, and four in a day later on.
+// 3. No order follows a success within a third of the lifetime, even if a clock is wrong.
+// 4. An operator can end these pauses, but one that the CA has asked for only by changing the
+//    account or the hosts.
+// Threading: pure functions.
+
+// Requires: `one` has a renewal.
+int64_t next_attempt_ms(const Certificate& one, const Account& account);
+// Returns true if the certificate has expired, or will so soon that an operator should know.
+bool expires_soon(const Issued& issued, int64_t now_ms);
+
+void ask_now(Renewal& renewal);
+// `pause` is what the CA has asked for, or zero.
+void note_failure(Renewal& renewal, std::string trouble, Duration pause, int64_t now_ms);
+// Requires: `one` has a renewal.
+void note_success(Certificate& one, Issued issued, int64_t now_ms);
+
+// Returns true if the records differ only in how far an order has come, and in its failures.
+bool differ_in_progress(const Certificate& before, const Certificate& after);
 
 }  // namespace asterias::certificate

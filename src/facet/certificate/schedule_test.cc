@@ -1,6 +1,6 @@
-#include "facet/certificate/schedule.h"
-
 #include <gtest/gtest.h>
+
+#include "facet/certificate/records.h"
 
 namespace asterias::certificate {
 namespace {

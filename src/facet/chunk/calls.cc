@@ -3,7 +3,6 @@
 #include "base/checksum/crc32c.h"
 #include "base/hash.h"
 #include "core/store/command.h"
-#include "facet/chunk/inventory.h"
 
 namespace asterias::chunk {
 namespace {

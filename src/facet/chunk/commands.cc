@@ -1,9 +1,9 @@
 // The calls that the leader of a group of chunks evaluates (docs/internals/formats/files.md). Each
 // chunk has a small entry with its size, so only a Get reads a chunk itself.
 #include "base/big_endian.h"
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "core/store/lease.h"
-#include "facet/chunk/inventory.h"
+#include "facet/chunk/calls.h"
 
 namespace asterias::chunk {
 namespace {

@@ -1,7 +1,7 @@
 #include "facet/consumer/calls.h"
 
 #include "core/store/command.h"
-#include "facet/consumer/log_calls.h"
+#include "facet/consumer/change_log.h"
 #include "facet/consumer/records.h"
 
 namespace asterias::consumer {

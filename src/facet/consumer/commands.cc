@@ -1,8 +1,7 @@
 // The calls that the leader of @consumers evaluates. A call that is refused changes nothing.
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "facet/consumer/change_log.h"
 #include "facet/consumer/epochs/handlers.h"
-#include "facet/consumer/epochs/mixed.h"
 #include "facet/consumer/expiry.h"
 #include "facet/consumer/group.h"
 #include "facet/consumer/offsets.h"

@@ -1,7 +1,7 @@
 #include "core/recovery/plan.h"
+#include "facet/consumer/change_log.h"
 #include "facet/consumer/consumer_test_bench.h"
 #include "facet/consumer/going_back.h"
-#include "facet/consumer/log_calls.h"
 
 namespace asterias::consumer::expiry_test {
 namespace {

@@ -10,7 +10,7 @@
 
 #include <set>
 
-#include "facet/consumer/log_calls.h"
+#include "facet/consumer/change_log.h"
 #include "facet/consumer/store.h"
 
 namespace asterias::consumer {

@@ -1,7 +1,7 @@
 #include "facet/consumer/store.h"
 
 #include "core/recovery/jumps.h"
-#include "facet/consumer/log_calls.h"
+#include "facet/consumer/change_log.h"
 
 namespace asterias::consumer {
 namespace {

@@ -24,7 +24,7 @@ enum class Step : uint8_t {
     Revision = 10,  // returns only the revision
     Size = 11,      // returns a Size
     Changes = 12,   // takes a ChangesRequest, returns Changes
-    // The next two steps work on the directory (directory.h), and return no revision.
+    // The next two steps work on the directory (commands.cc), and return no revision.
     Directory = 13,  // returns a Directory
     Announce = 14,   // takes an Announcement, returns a Directory
     // Takes a RangeRequest followed by a Moment, returns the RangeResponse of Operations::page().

@@ -161,7 +161,7 @@ private:
 };
 
 // The changes of one command, from the records of the log that its event carries
-// (core/feed/describe.h). Returns nullopt if they lack the previous versions that are wanted.
+// (core/feed/history.h). Returns nullopt if they lack the previous versions that are wanted.
 std::optional<Changes> changes_in_records(const Bytes& records, bool wants_previous);
 
 // The timers of the leader that call Store::sweep() and Store::continue_erasing(). The names of

@@ -1,6 +1,6 @@
 #include "facet/file/buckets.h"
 
-#include "facet/file/events/rules.h"
+#include "facet/file/events/outboxes.h"
 #include "facet/file/history.h"
 #include "facet/file/lifecycle/schedule.h"
 #include "facet/file/multipart.h"

@@ -1,13 +1,12 @@
 // The calls that the leader of @files evaluates.
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "core/store/lease.h"
-#include "facet/file/arrivals.h"
-#include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
-#include "facet/file/events/rules.h"
+#include "facet/file/events/outboxes.h"
 #include "facet/file/lifecycle/schedule.h"
 #include "facet/file/multipart.h"
 #include "facet/file/objects.h"
+#include "facet/file/store.h"
 #include "facet/file/versioning.h"
 
 namespace asterias::file {

@@ -1,7 +1,7 @@
 #include "facet/file/history.h"
 
 #include "core/store/lease.h"
-#include "facet/file/events/rules.h"
+#include "facet/file/events/outboxes.h"
 
 namespace asterias::file {
 namespace {

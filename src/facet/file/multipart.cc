@@ -1,12 +1,12 @@
 #include "facet/file/multipart.h"
 
 #include "core/store/lease.h"
-#include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
 #include "facet/file/envelope.h"
 #include "facet/file/history.h"
 #include "facet/file/lifecycle/schedule.h"
 #include "facet/file/objects.h"
+#include "facet/file/store.h"
 #include "facet/file/versioning.h"
 
 namespace asterias::file {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/big_endian.h"
-#include "facet/file/chores.h"
+#include "facet/file/blob_calls.h"
 
 namespace asterias::file {
 
@@ -60,7 +60,7 @@ struct StoredBucket {
     WIRE_FIELDS(id, shown, stamp, versioning, has_event_rules, visit_ms, has_changed)
 };
 
-// How far the lifecycle rules of a bucket have been applied (lifecycle/pass.h).
+// How far the lifecycle rules of a bucket have been applied (lifecycle/schedule.cc).
 struct Pass {
     std::string position{};  // the storage key at which the next step begins
     int64_t expiry_ms = 0;   // the earliest time at which something before the position is due

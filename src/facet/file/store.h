@@ -1,10 +1,13 @@
-// facet/file/store.h: the collection of @files during one command. Its keys are those of records.h.
+// facet/file/store.h: the collection of @files during one command, with the states of its blobs and
+// the list of garbage.
 #pragma once
 
 #include "core/collection/facet_store.h"
 #include "facet/file/records.h"
 
 namespace asterias::file {
+
+// The collection of @files during one command. Its keys are those of records.h.
 
 inline std::unexpected<Failure> refuse(Refusal why) { return std::unexpected(Failure{why}); }
 // A refusal is a number, because an error reply would roll back the discarding of a blob.
@@ -44,5 +47,24 @@ private:
     kv::RecordCache<StoredBucket> buckets_;
     bool rings_ = false;
 };
+
+// The states of blobs (blob_calls.h), and the list of garbage.
+
+FileOutcome<Opened> open_blob(Store& store, const OpenBlob& call);
+FileOutcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call);
+FileOutcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call);
+
+// Returns the numbers of groups of all blobs.
+kv::Striping striping_of(Store& store);
+// Returns the record of a blob that a commit has sealed and that is not yet garbage.
+std::optional<Held> held(Store& store, uint64_t blob);
+// Gives an open blob its first reference, unless the extent is empty. Refusals: Expired, Invalid.
+FileOutcome<Nothing> seal(Store& store, const Extent& extent);
+void hold(Store& store, const Extent& extent);
+// Drops one reference to a blob. The blob becomes garbage when its last reference is dropped.
+void release(Store& store, const Extent& extent);
+
+std::vector<Garbage> oldest_garbage(Store& store, size_t count);
+uint64_t horizon(Store& store);
 
 }  // namespace asterias::file

@@ -4,7 +4,7 @@
 #include <deque>
 
 #include "facet/file/buckets.h"
-#include "facet/file/events/rules.h"
+#include "facet/file/events/outboxes.h"
 #include "facet/file/history.h"
 #include "facet/file/objects.h"
 

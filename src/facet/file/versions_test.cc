@@ -5,7 +5,7 @@
 #include "facet/file/envelope.h"
 #include "facet/file/events/calls.h"
 #include "facet/file/file_test_bench.h"
-#include "facet/file/space/growth.h"
+#include "facet/file/growth.h"
 
 namespace asterias::file::versions_test {
 namespace {

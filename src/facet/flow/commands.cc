@@ -1,5 +1,5 @@
 // The calls that the leader of @flows evaluates. A call that is refused changes nothing.
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "core/store/lease.h"
 #include "facet/flow/dispatch.h"
 #include "facet/flow/views.h"

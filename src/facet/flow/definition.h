@@ -6,7 +6,7 @@
 #include <set>
 
 #include "facet/flow/limits.def"
-#include "facet/flow/outline.h"
+#include "facet/flow/records.h"
 #include "wire/json/form.h"
 
 namespace asterias::flow {

@@ -7,8 +7,8 @@
 // Reference: Garcia-Molina and Salem, "Sagas", 1987.
 #pragma once
 
-#include "facet/flow/lanes.h"
 #include "facet/flow/limits.def"
+#include "facet/flow/store.h"
 
 namespace asterias::flow {
 

@@ -1,5 +1,5 @@
 // Commands on single places (geo.c of Redis 7.0). Searches are in search_commands.cc.
-#include "facet/geo/words.h"
+#include "facet/geo/grid.h"
 #include "facet/zset/sorted_set.h"
 
 namespace asterias::kv {

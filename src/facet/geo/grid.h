@@ -9,7 +9,10 @@
 
 #include <cstdint>
 #include <numbers>
+#include <span>
 #include <string>
+
+#include "core/store/arguments.h"
 
 namespace asterias::kv::geo {
 
@@ -57,5 +60,15 @@ std::string geohash_text(Point point);
 double meters_between(Point from, Point to);
 // On a meridian.
 double meters_between_latitudes(double from, double to);
+
+// Points, units and distances in arguments and replies.
+
+// These two return an error if the words are wrong. `words` begins with a longitude and a latitude.
+std::optional<Reply> parse_point(std::span<const Bytes> words, Point& point);
+std::optional<Reply> parse_unit(const Bytes& word, double& meters);
+
+Reply point_reply(Point point);
+// With four digits behind the point.
+Reply distance_reply(double distance);
 
 }  // namespace asterias::kv::geo

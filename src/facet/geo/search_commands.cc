@@ -1,7 +1,7 @@
 // GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands (geo.c of Redis 7.0).
 #include "core/store/calls.h"
+#include "facet/geo/grid.h"
 #include "facet/geo/search.h"
-#include "facet/geo/words.h"
 #include "facet/parse/request.h"
 
 namespace asterias::kv {

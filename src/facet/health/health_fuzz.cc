@@ -1,6 +1,6 @@
 // Any bytes as the response to a check, whole and in pieces, and as a URL.
 #include "base/check.h"
-#include "facet/health/dialogue.h"
+#include "facet/health/probe.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias::health;

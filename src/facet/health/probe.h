@@ -1,4 +1,5 @@
-// facet/health/probe.h: the description of a health check that a node runs. Threading: values.
+// facet/health/probe.h: a health check that a node runs: its description, and its bytes for HTTP
+// and gRPC.
 #pragma once
 
 #include <string>
@@ -7,6 +8,8 @@
 #include "wire/members.h"
 
 namespace asterias::health {
+
+// The description of a health check that a node runs. Threading: values.
 
 enum class Status : uint8_t { Passing, Warning, Critical };
 std::string_view name_of(Status status);
@@ -51,5 +54,39 @@ bool set_authority(Probe& probe, std::string_view text, uint16_t usual_port = 0)
 bool set_url(Probe& probe, std::string_view text);
 // Turns the probe into the request that a redirect asks for. Returns false if there is none.
 bool redirect(Probe& probe, std::string_view location);
+
+// The bytes of one HTTP or gRPC check.
+// 1. A verdict names at most the status of the response, never its content.
+// 2. The response is read on behind the verdict, up to 64 KiB, because a server logs an error if
+//    its response is cut off.
+// Threading: pure; one owner.
+struct Verdict {
+    Status status = Status::Critical;
+    std::string text{};
+    std::string location{};  // of a redirect that the check follows
+};
+
+class Dialogue {
+public:
+    // Requires: the probe is one of HTTP or gRPC, and outlives the dialogue.
+    explicit Dialogue(const Probe& probe);
+
+    // Returns how many bytes it has consumed. The caller shows the rest again.
+    size_t take(std::string_view input);
+    void take_end();
+
+    std::string output;  // the caller sends and clears it
+    std::optional<Verdict> verdict;
+    bool is_over = false;
+
+private:
+    size_t take_head(std::string_view input);
+    size_t take_frame(std::string_view input);
+    void take_message(std::string_view piece);
+
+    const Probe& probe_;
+    size_t bytes_ = 0;
+    std::string message_;
+};
 
 }  // namespace asterias::health

@@ -1,10 +1,9 @@
 // The calls that the leader of @jobs evaluates. A call that is refused changes nothing.
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "core/store/arguments.h"
 #include "core/store/lease.h"
 #include "facet/job/dispatch.h"
 #include "facet/job/life.h"
-#include "facet/job/room.h"
 #include "facet/job/views.h"
 
 namespace asterias::job {

@@ -6,7 +6,6 @@
 #include "base/mutant.h"
 #include "core/store/lease.h"
 #include "facet/job/life.h"
-#include "facet/job/room.h"
 
 namespace asterias::job {
 namespace {

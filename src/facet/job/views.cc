@@ -3,7 +3,6 @@
 #include <ranges>
 
 #include "facet/job/life.h"
-#include "facet/job/room.h"
 #include "wire/json/writer.h"
 
 namespace asterias::job {

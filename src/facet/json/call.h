@@ -3,11 +3,33 @@
 
 #include <functional>
 
+#include "core/store/reply/reply.h"
+#include "facet/json/document.h"
 #include "facet/json/parse.h"
-#include "facet/json/print.h"
-#include "facet/json/select.h"
+#include "facet/json/path.h"
 
 namespace asterias::rejson {
+
+// Values as JSON text, and as the types of RESP.
+// Each function throws Refusal if the command's reply grows beyond reply-bytes-max.
+struct Layout {
+    std::string_view indent{}, newline{}, space{};
+};
+
+// A bulk string with the text of the value.
+kv::Reply text_reply(Document& document, const Value& value, const Layout& layout = {});
+// A bulk string with the text that a string, or the name of a member, stands for.
+kv::Reply string_reply(Workspace& work, std::string_view token);
+// An integer or a double.
+kv::Reply number_reply(std::string_view token);
+
+enum class Shape : uint8_t {
+    Tagged,   // JSON.RESP: a container is an array that begins with its bracket
+    Shallow,  // FORMAT EXPAND1: strings and containers are JSON text
+    Native,   // FORMAT EXPAND: the arrays and maps of RESP3
+};
+kv::Reply shaped_reply(Document& document, const Value& value, Shape shape,
+                       const Layout& layout = {});
 
 inline constexpr std::string_view kNoKey =
     "ERR could not perform this operation on a key that doesn't exist";

@@ -11,7 +11,9 @@
 #pragma once
 
 #include <optional>
+#include <span>
 
+#include "facet/json/document.h"
 #include "facet/json/value.h"
 
 namespace asterias::rejson {
@@ -67,5 +69,21 @@ struct Path {
 std::vector<Step> compile(Workspace& work, const Path& path);
 // The same, but returns nothing if the syntax is wrong.
 std::optional<std::vector<Step>> compile_if_valid(Workspace& work, const Path& path);
+
+// Finds the values of a document that a path matches.
+//
+// 1. The matches come in the order of RedisJSON: a container's own items before those further down.
+// 2. Each value that is looked at counts as work, and each match as memory (limits.def).
+// Threading: one owner.
+struct Match {
+    Value value;            // as it was when it matched
+    Node* parent;           // its container, or Document::top()
+    uint32_t position = 0;  // in that container
+    uint32_t depth = 0;     // the number of containers around it
+};
+using Matches = std::vector<Match>;
+
+// Requires: the document exists.
+Matches select(Document& document, std::span<const Step> steps);
 
 }  // namespace asterias::rejson

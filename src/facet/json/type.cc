@@ -1,8 +1,8 @@
 // What a JSON document does for commands on any key.
 #include "base/check.h"
 #include "core/collection/type_operations.h"
+#include "facet/json/call.h"
 #include "facet/json/parse.h"
-#include "facet/json/print.h"
 
 namespace asterias::kv {
 namespace {

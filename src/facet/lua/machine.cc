@@ -1,10 +1,12 @@
-// The budgets of a Lua state: its allocator, and its hook for instructions.
+// The budgets of a Lua state, what scripts may ask of the interpreter itself, and the hashes of
+// long strings.
 #include <algorithm>
 #include <bit>
 #include <cstdlib>
 #include <utility>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "facet/lua/machine_internal.h"
 
 namespace asterias::lua {
@@ -78,7 +80,70 @@ void* allocate(void* owner, void* block, size_t old_size, size_t size) {
     std::unreachable();
 }
 
+// Returns the function, or nil and an error. The function sees the read-only globals of scripts.
+int return_compiled(lua_State* lua, std::string_view text, const char* name) {
+    if (push_compiled(lua, text, name, machine_of(lua).script_view)) return 1;
+    lua_pushnil(lua);
+    lua_insert(lua, -2);
+    return 2;
+}
+
+int compile_string(lua_State* lua) {
+    const std::string_view text = checked_text(lua, 1);
+    return return_compiled(lua, text, luaL_optstring(lua, 2, text.data()));
+}
+
+// The pieces are joined first, so no code of the script runs while the compiler does.
+int compile_pieces(lua_State* lua) {
+    luaL_checktype(lua, 1, LUA_TFUNCTION);
+    const char* name = luaL_optstring(lua, 2, "=(load)");
+    Text joined(lua);
+    for (;; lua_pop(lua, 1)) {
+        lua_pushvalue(lua, 1);
+        lua_call(lua, 0, 1);
+        if (!lua_isnil(lua, -1) && !lua_isstring(lua, -1))
+            fail_with(lua, "reader function must return a string");
+        if (text_at(lua, -1).empty()) break;
+        joined.add(text_at(lua, -1));
+    }
+    joined.push();
+    return return_compiled(lua, text_at(lua, -1), name);
+}
+
+int return_kilobytes(lua_State* lua) {
+    lua_pushinteger(lua, lua_gc(lua, LUA_GCCOUNT, 0));
+    return 1;
+}
+
+// The state serves later scripts too, so the options that tune the collector have no effect.
+int collect_garbage(lua_State* lua) {
+    enum Option : uint8_t { kCollect, kStep, kCount, kSetPause, kSetStepMul };
+    constexpr const char* kOptions[] = {"collect",    "step", "count",   "setpause",
+                                        "setstepmul", "stop", "restart", nullptr};
+    constexpr int kUsualPercent = 200;
+    const int option = luaL_checkoption(lua, 1, "collect", kOptions);
+    if (option == kCount) {
+        lua_pushnumber(lua, lua_gc(lua, LUA_GCCOUNT, 0) + lua_gc(lua, LUA_GCCOUNTB, 0) / 1024.0);
+    } else if (option == kStep) {
+        spend(lua, kWorkBetweenReports);
+        lua_pushboolean(lua, lua_gc(lua, LUA_GCSTEP, 0));
+    } else if (option == kCollect) {
+        spend(lua, machine_of(lua).used);
+        lua_pushinteger(lua, lua_gc(lua, LUA_GCCOLLECT, 0));
+    } else {
+        lua_pushinteger(lua, option == kSetPause || option == kSetStepMul ? kUsualPercent : 0);
+    }
+    return 1;
+}
+
+int return_clock(lua_State* lua) {
+    lua_pushnumber(lua, machine_of(lua).host->seconds_used());
+    return 1;
+}
+
 }  // namespace
+
+// The budgets of a Lua state: its allocator, and its hook for instructions.
 
 Machine::Machine() {
     main = running = lua_newstate(allocate, this);
@@ -212,6 +277,116 @@ uint64_t number_in(std::string_view bytes, bool big_endian) {
     for (size_t i = 0; i < bytes.size(); ++i)
         number = number << 8 | static_cast<uint8_t>(bytes[big_endian ? i : bytes.size() - 1 - i]);
     return number;
+}
+
+// What scripts may ask of the interpreter itself: to compile text, to collect garbage, and how much
+// time they have used.
+
+void set_runtime_functions(lua_State* lua) {
+    set_functions(lua, {{"collectgarbage", collect_garbage},
+                        {"gcinfo", return_kilobytes},
+                        {"load", compile_pieces},
+                        {"loadstring", compile_string}});
+}
+
+void push_os(lua_State* lua) {
+    lua_newtable(lua);
+    set_functions(lua, {{"clock", return_clock}});
+}
+
+// Gives long strings a hash of all their bytes (docs/internals/adr/0082-cost-of-scripts.md).
+//
+// Lua keeps each string once, in a hash table. Lua 5.1 hashes at most 32 bytes of a string, so long
+// strings that differ in few places form one chain, and n of them take n * n steps. The linker
+// sends the library's calls of luaS_newlstr to this file (module.cmake). Lua still allocates every
+// string and collects it; this file only finds long strings, and chooses their chain.
+
+// The beginnings of three structures that the headers of Lua do not show. Lua 5.1.5 is the last
+// release of 5.1, and check_string_table() compares them with the library.
+static_assert(std::string_view(LUA_RELEASE) == "Lua 5.1.5");
+
+struct StringHead {  // the bytes follow
+    StringHead* next;
+    uint8_t type, colours, reserved_word;
+    uint32_t hash;
+    size_t size;
+
+    std::string_view text() const { return {reinterpret_cast<const char*>(this + 1), size}; }
+};
+
+StringHead* intern_by_lua(lua_State* lua, const char* bytes,
+                          size_t size) asm("__real__Z12luaS_newlstrP9lua_StatePKcm");
+StringHead* intern(lua_State* lua, const char* bytes,
+                   size_t size) asm("__wrap__Z12luaS_newlstrP9lua_StatePKcm");
+
+namespace {
+
+struct SharedHead {
+    StringHead** chains;
+    uint32_t strings;
+    int chain_count;  // a power of two
+    lua_Alloc allocator;
+    Machine* machine;
+    uint8_t live_white;
+
+    StringHead*& chain_of(uint32_t hash) const {
+        return chains[hash & static_cast<uint32_t>(chain_count - 1)];
+    }
+};
+
+struct ThreadHead {
+    void* next;
+    uint8_t type, colours, status;
+    void *top, *base;
+    SharedHead* shared;
+};
+
+// Lua hashes shorter strings whole. They keep its hash, so `pairs` has the same order as in Redis.
+constexpr size_t kSampledBytesLeast = 32;
+// The collector has two whites. An object with the one that is not live is about to be freed.
+constexpr uint8_t kBothWhites = 3;
+
+SharedHead& shared_of(lua_State* lua) { return *reinterpret_cast<ThreadHead*>(lua)->shared; }
+
+void move_to_chain(const SharedHead& shared, StringHead& string, uint32_t hash) {
+    StringHead** link = &shared.chain_of(string.hash);
+    while (*link != &string)
+        link = &(*link)->next;
+    *link = string.next;
+    string.hash = hash;
+    string.next = std::exchange(shared.chain_of(hash), &string);
+}
+
+}  // namespace
+
+StringHead* intern(lua_State* lua, const char* bytes, size_t size) {
+    if (size < kSampledBytesLeast) return intern_by_lua(lua, bytes, size);
+    const SharedHead& shared = shared_of(lua);
+    shared.machine->note_string(size);
+    const std::string_view text(bytes, size);
+    const auto hash = static_cast<uint32_t>(stable_hash(text));
+    for (StringHead* known = shared.chain_of(hash); known; known = known->next) {
+        if (known->hash != hash || known->text() != text) continue;
+        if (known->colours & kBothWhites & ~shared.live_white) known->colours ^= kBothWhites;
+        return known;
+    }
+    StringHead* made = intern_by_lua(lua, bytes, size);
+    move_to_chain(shared, *made, hash);
+    return made;
+}
+
+void check_string_table(lua_State* lua) {
+    const SharedHead& shared = shared_of(lua);
+    CHECK(shared.allocator == lua_getallocf(lua, nullptr) && shared.machine == &machine_of(lua),
+          "the state of Lua has the layout of release 5.1.5");
+    const std::string sample(kSampledBytesLeast, '?');
+    const uint32_t before = shared.strings;
+    push_text(lua, sample);
+    const StringHead* first = shared.chain_of(static_cast<uint32_t>(stable_hash(sample)));
+    CHECK(shared.strings == before + 1 && first && first->text().data() == lua_tostring(lua, -1) &&
+              first->size == sample.size() && first->colours == (shared.live_white & kBothWhites),
+          "the program is linked so that Lua makes its strings through intern()");
+    lua_pop(lua, 1);
 }
 
 }  // namespace asterias::lua

@@ -169,7 +169,7 @@ private:
 // Requires: at most 8 bytes.
 uint64_t number_in(std::string_view bytes, bool big_endian);
 
-// strings.cc
+// machine.cc
 void check_string_table(lua_State* lua);
 
 // interpreter.cc

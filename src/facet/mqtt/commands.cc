@@ -1,10 +1,9 @@
 // The calls that the leader of @mqtt evaluates.
 #include <charconv>
 
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "core/store/lease.h"
 #include "facet/mqtt/bridges.h"
-#include "facet/mqtt/figures.h"
 #include "facet/mqtt/messages.h"
 #include "facet/mqtt/operate.h"
 #include "facet/mqtt/sessions.h"

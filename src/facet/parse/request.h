@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "core/store/command.h"
+#include "core/store/evaluation.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/command_table.h"
 
@@ -83,5 +84,21 @@ std::optional<Refused> refusal(std::variant<Options, resp::ArgumentError>& parse
     auto* error = std::get_if<resp::ArgumentError>(&parsed);
     return error ? std::optional(Refused{std::move(error->text)}) : std::nullopt;
 }
+
+// How a command runs other commands as its steps, as a script does.
+
+// The commands of one evaluation, each of which sees the writes of those before it.
+class Sequence {
+public:
+    virtual Translation translate(const CommandWords& asked) = 0;
+    // Throws Aborted if the evaluation exceeds a limit.
+    virtual Reply run(const Translated& translated) = 0;
+    virtual void publish(Published message) = 0;
+    // The state with all writes so far. A record that is put here stays, whatever the reply is.
+    virtual Layer& records() = 0;
+
+protected:
+    ~Sequence() = default;
+};
 
 }  // namespace asterias::kv

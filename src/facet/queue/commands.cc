@@ -1,11 +1,11 @@
 // The queue commands of the Redis port.
 #include "core/store/well_formed.h"
 #include "facet/parse/use.h"
-#include "facet/queue/chores.h"
 #include "facet/queue/groups/mail.h"
 #include "facet/queue/leases.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/replies.h"
+#include "facet/queue/tasks.h"
 #include "facet/queue/topology.h"
 
 namespace asterias::queue {

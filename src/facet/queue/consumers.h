@@ -1,4 +1,5 @@
-// facet/queue/consumers.h: the consumers of AMQP, and the claims of their sessions (orders.h).
+// facet/queue/consumers.h: the consumers of AMQP, and the claims of their sessions
+// (request_batch.h).
 // 1. A consumer is idle while its own prefetch has room, and it is not waiting to become the active
 //    one. A queue serves its idle consumers of the highest priority in turn.
 // 2. An idle consumer whose session can take nothing is parked when its turn comes. It becomes idle

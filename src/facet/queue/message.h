@@ -3,7 +3,7 @@
 #pragma once
 
 #include "facet/queue/limits.def"
-#include "proto/amqp/properties.h"
+#include "proto/amqp/table.h"
 #include "wire/members.h"
 
 namespace asterias::queue {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "facet/queue/consumers.h"
-#include "facet/queue/exchanges/delaying.h"
+#include "facet/queue/exchanges/exchange_types.h"
 #include "facet/queue/groups/mail.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/routing.h"

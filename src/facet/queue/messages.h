@@ -2,8 +2,8 @@
 // letters. A function that returns a fault has changed nothing.
 #pragma once
 
-#include "facet/queue/groups/parcels.h"
-#include "facet/queue/shelf.h"
+#include "facet/queue/groups/places.h"
+#include "facet/queue/message_store.h"
 
 namespace asterias::queue {
 

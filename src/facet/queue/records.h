@@ -18,7 +18,7 @@ enum class Kind : char {
     HostMeta = 'V',        // by the name of a virtual host: an AMQP table, which has no effect
     Policy = 'P',          // by is_operator and full name
     Link = 'L',            // by peer: how far the parcels to and from another group have come
-    Parcel = 'M',          // by peer and number: the outbox (groups/parcels.h)
+    Parcel = 'M',          // by peer and number: the outbox (groups/places.h)
     Tombstone = 'T',       // by queue: it is deleted, and the owner has not confirmed that
     Listener = 'a',        // by queue, rank and order: each consumer of a queue
     Binding = 'b',         // by exchange, words of the pattern, destination and fingerprint

@@ -4,8 +4,8 @@
 #include "core/store/well_formed.h"
 #include "facet/queue/api.h"
 #include "facet/queue/groups/places.h"
+#include "facet/queue/message_store.h"
 #include "facet/queue/policy/governing.h"
-#include "facet/queue/shelf.h"
 #include "facet/queue/topology.h"
 #include "wire/json/json.h"
 

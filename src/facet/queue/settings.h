@@ -2,7 +2,7 @@
 #pragma once
 
 #include "facet/queue/limits.def"
-#include "facet/queue/orders.h"
+#include "facet/queue/request_batch.h"
 
 namespace asterias::queue {
 

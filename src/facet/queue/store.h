@@ -3,7 +3,7 @@
 // 2. The store has a clock of its own. It follows the leader's wall clock forwards, and never goes
 //    back, so messages with the same delay keep their order.
 // 3. A command has a budget for the work that it causes beyond its own steps. The rest is stored as
-//    background tasks, which the leader's timer runs (chores.h).
+//    background tasks, which the leader's timer runs (tasks.h).
 #pragma once
 
 #include <map>
@@ -12,7 +12,7 @@
 
 #include "base/check.h"
 #include "core/collection/facet_store.h"
-#include "facet/queue/exchanges/hashing.h"
+#include "facet/queue/exchanges/exchange_types.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/names.h"
 #include "facet/queue/records.h"

@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "facet/queue/exchanges/delaying.h"
+#include "facet/queue/exchanges/exchange_types.h"
 #include "facet/queue/groups/mail.h"
+#include "facet/queue/message_store.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/routing.h"
-#include "facet/queue/shelf.h"
 
 namespace asterias::queue {
 namespace {

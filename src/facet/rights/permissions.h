@@ -9,7 +9,7 @@
 #pragma once
 
 #include "core/users/users.h"
-#include "proto/regex/selector.h"
+#include "proto/regex/pattern.h"
 #include "proto/resp/command_table.h"
 
 namespace asterias::queue {

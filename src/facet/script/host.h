@@ -6,14 +6,57 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "base/time.h"
+#include "core/store/reply/reply.h"
 #include "facet/lua/interpreter.h"
-#include "facet/parse/sequence.h"
-#include "facet/script/questions.h"
-#include "facet/script/reach.h"
+#include "facet/parse/request.h"
 
 namespace asterias::kv {
+
+// What a script gets from a coordinator that runs it over several groups. The coordinator runs the
+// script several times, and needs each run to repeat the one before it.
+// Threading: the thread of the evaluation.
+class Reach {
+public:
+    enum class Clock : uint8_t { Wall, Used };  // of TIME, and of os.clock
+
+    // Runs `call`, a command on a queue or a topic that was translated from `words`. `script` is
+    // the command that runs the script, which may be part of a batch.
+    virtual Reply call(const Command& script, const Command& call, const resp::Request& words) = 0;
+    // Returns what the clock has shown at this point of an earlier run, or else `micros`.
+    virtual int64_t repeated_time(Clock clock, int64_t micros) = 0;
+
+protected:
+    ~Reach() = default;
+};
+
+// The commands of a script that only its node can answer, such as INFO and PUBSUB. The node is
+// asked on its event loop. So a script on another thread leaves its questions here, the loop
+// answers them, and the script runs again unless it has guessed them all.
+// Threading: the thread of the evaluation, and the loop between two runs.
+class Questions {
+public:
+    using Words = std::vector<Bytes>;
+    using Answers = std::map<Words, Reply>;
+
+    // Throws MustWait if the node needs time. Throws Aborted if the script cannot go on without the
+    // answer; that error reaches the client only if the script is not run again.
+    Reply ask(const Words& words, std::optional<Reply> guess = {});
+    // Whether ask() takes further questions.
+    bool has_room() const;
+    // Returns false if the script has gone on with another answer, or with none.
+    bool settle(Words words, Reply answer);
+
+    // Set for a script on the loop. It returns nullopt if the answer takes time.
+    std::function<std::optional<Reply>(const Words&)> ask_node{};
+    Answers known{};
+    std::map<Words, std::optional<Reply>> open{};  // with their guesses
+
+private:
+    size_t bytes_ = 0;
+};
 
 // A script that only reads never sees the variables of a library that one with more rights has set.
 struct Interpreters {

@@ -3,7 +3,7 @@
 #include "facet/all/kv_test_store.h"
 #include "facet/all/translate.h"
 #include "facet/lua/sha1.h"
-#include "facet/script/questions.h"
+#include "facet/script/host.h"
 #include "facet/script/use.h"
 #include "proto/resp/request_test_words.h"
 

@@ -3,14 +3,12 @@
 #include <span>
 
 #include "facet/certificate/records.h"
-#include "facet/certificate/schedule.h"
 #include "facet/flow/records.h"
 #include "facet/flow/work.h"
 #include "facet/job/records.h"
 #include "facet/mqtt/bridge_calls.h"
 #include "facet/mqtt/records.h"
 #include "facet/names/entry.h"
-#include "facet/secrets/headers.h"
 #include "wire/json/document.h"
 
 namespace asterias::secrets {

@@ -8,7 +8,6 @@
 #include "facet/job/records.h"
 #include "facet/mqtt/bridge_calls.h"
 #include "facet/names/entry.h"
-#include "facet/secrets/headers.h"
 
 namespace asterias::secrets {
 namespace {

@@ -7,7 +7,7 @@
 #include "base/prng.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/all/translate.h"
-#include "facet/stream/blocking.h"
+#include "facet/stream/read.h"
 #include "facet/stream/replies.h"
 #include "proto/resp/request_test_words.h"
 #include "wire/rdb/dump.h"

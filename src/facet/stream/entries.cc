@@ -1,6 +1,6 @@
 // Commands on the entries of a stream: XADD, XTRIM, XDEL, XSETID, XLEN, XRANGE and XREVRANGE.
+#include "facet/stream/deletion.h"
 #include "facet/stream/producers.h"
-#include "facet/stream/references.h"
 #include "facet/stream/replies.h"
 
 namespace asterias::kv {

@@ -1,12 +1,11 @@
 // The calls that the leaders of @topics and of the log groups evaluate.
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "core/store/lease.h"
-#include "facet/topic/chores.h"
 #include "facet/topic/import.h"
-#include "facet/topic/joining.h"
 #include "facet/topic/producer_list.h"
 #include "facet/topic/producers.h"
 #include "facet/topic/reading.h"
+#include "facet/topic/tasks.h"
 
 namespace asterias::topic {
 namespace {

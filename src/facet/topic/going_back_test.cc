@@ -1,8 +1,7 @@
-#include "facet/topic/going_back.h"
-
 #include <gtest/gtest.h>
 
 #include "core/recovery/plan.h"
+#include "facet/topic/store.h"
 #include "facet/topic/topic_test_bench.h"
 
 namespace asterias::topic {

@@ -2,7 +2,7 @@
 // 1. Every stored batch has an index entry, and both are keyed by the batch's last offset. So the
 //    first entry at or after an offset belongs to the batch that contains the offset.
 // 2. The head is read once, changed in place, and written by finish().
-// 3. A partition with pending background work holds a lease, whose expiry runs chores.h.
+// 3. A partition with pending background work holds a lease, whose expiry runs tasks.h.
 #pragma once
 
 #include <map>

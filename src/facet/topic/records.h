@@ -51,7 +51,7 @@ struct Number {
 // The fields stored in the collection's own record.
 struct StoreHead {
     uint64_t version = 0, topics = 0;  // used only in the list of topics
-    int64_t jumped = 0;                // in a log group, the sum of all offset jumps (going_back.h)
+    int64_t jumped = 0;                // in a log group, the sum of all offset jumps (store.h)
     int64_t floor = 0;                 // an offset jump lands at or above this offset
     int64_t producer_kept_ms = kProducerKeptMs;
     WIRE_FIELDS(version, topics, jumped, floor, producer_kept_ms)

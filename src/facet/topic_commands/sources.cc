@@ -1,6 +1,6 @@
 #include "facet/topic_commands/sources.h"
 
-#include "core/collection/evaluate_call.h"
+#include "core/collection/facet_store.h"
 #include "core/store/command.h"
 #include "facet/topic/store.h"
 #include "facet/topic_commands/requests.h"

@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "proto/acme/objects.h"
-#include "proto/acme/response.h"
 
 using namespace asterias;
 

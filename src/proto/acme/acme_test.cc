@@ -1,7 +1,6 @@
 #include <gtest/gtest.h>
 
 #include "proto/acme/objects.h"
-#include "proto/acme/response.h"
 
 namespace asterias::acme {
 namespace {

@@ -1,16 +1,34 @@
-// proto/acme/objects.h: the URLs and JSON objects of ACME. Reference: RFC 8555, section 7.1.
-// A reader never fails. A missing member reads as empty, and an unknown status as Invalid.
-// Threading: pure functions.
+// proto/acme/objects.h: the URLs, JSON objects and HTTP responses of ACME.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "proto/acme/limits.def"
+#include "proto/http/response.h"
 #include "proto/http/url.h"
 
 namespace asterias::acme {
+
+// What ACME uses of an HTTP response. Threading: values.
+struct Response {
+    int status = 0;
+    std::string location, nonce, retry_after, body;
+
+    bool is_success() const { return status / 100 == 2; }
+    // Returns the pause that Retry-After asks for, or zero. It is at most a week after an
+    // error, and 30 s after a success.
+    Duration pause(WallTime now) const;
+};
+
+// Errors: the failure of the response.
+Result<Response> response_of(const http::Response& response);
+
+// The URLs and JSON objects of ACME. Reference: RFC 8555, section 7.1.
+// A reader never fails. A missing member reads as empty, and an unknown status as Invalid.
+// Threading: pure functions.
 
 // Takes only https. Errors: InvalidArgument.
 Result<http::Endpoint> read_url(std::string_view text);

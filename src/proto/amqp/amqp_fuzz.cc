@@ -1,7 +1,7 @@
 // The input is read as frames, as properties and as the JSON of a table.
 #include "base/check.h"
 #include "proto/amqp/frame.h"
-#include "proto/amqp/properties.h"
+#include "proto/amqp/table.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias;

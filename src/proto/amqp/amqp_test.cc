@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "proto/amqp/frame.h"
-#include "proto/amqp/properties.h"
+#include "proto/amqp/table.h"
 
 namespace asterias::amqp {
 namespace {

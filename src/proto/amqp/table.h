@@ -1,8 +1,7 @@
-// proto/amqp/table.h: AMQP field tables, with the types that RabbitMQ and its clients use. An
-// encoded table is passed around without its length prefix.
-// Threading: pure functions.
+// proto/amqp/table.h: AMQP field tables, and the properties of a message.
 #pragma once
 
+#include <array>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +12,9 @@
 
 namespace asterias::amqp {
 
+// AMQP field tables, with the types that RabbitMQ and its clients use. An encoded table is passed
+// around without its length prefix.
+// Threading: pure functions.
 struct Field {
     Bytes name;  // empty in an array
     char type = 'V';
@@ -49,5 +51,51 @@ std::string to_json(const Field& field);
 std::string to_json(const Table& table);
 // Errors: InvalidArgument if the text is not a JSON object or cannot be encoded as a table.
 Result<Bytes> table_from_json(const Bytes& text);
+
+// The properties of a message, as they follow the size of its body in a header frame. Threading:
+// values.
+
+enum class Property : uint8_t {
+    ContentType,
+    ContentEncoding,
+    Headers,
+    DeliveryMode,
+    Priority,
+    CorrelationId,
+    ReplyTo,
+    Expiration,
+    MessageId,
+    Timestamp,
+    Type,
+    UserId,
+    AppId,
+    ClusterId,
+};
+inline constexpr std::array<std::string_view, 14> kPropertyNames = {
+    "content_type",   "content_encoding", "headers",    "delivery_mode", "priority",
+    "correlation_id", "reply_to",         "expiration", "message_id",    "timestamp",
+    "type",           "user_id",          "app_id",     "cluster_id"};
+
+class Properties {
+public:
+    // Nothing if the bytes are no properties.
+    static std::optional<Properties> read(const Bytes& bytes);
+    // Reads the fields that are named like properties, and ignores the others. Errors:
+    // InvalidArgument, if a field does not fit its property.
+    static Result<Properties> of(const Table& fields);
+    Bytes write() const;
+
+    // A text or a table without its length, or a big-endian number.
+    const std::optional<Bytes>& operator[](Property which) const { return values_[index(which)]; }
+    std::optional<Bytes>& operator[](Property which) { return values_[index(which)]; }
+    Table headers() const { return read_table((*this)[Property::Headers].value_or(Bytes())); }
+    // An object with those that are set.
+    std::string to_json() const;
+
+private:
+    static size_t index(Property which) { return std::to_underlying(which); }
+
+    std::array<std::optional<Bytes>, kPropertyNames.size()> values_;
+};
 
 }  // namespace asterias::amqp

@@ -1,8 +1,5 @@
-// proto/cli/command.h: the description of a command and its options, which parse.h uses to parse a
-// command line.
-// 1. The help lists options and subcommands in the order in which they were added.
-// 2. References to commands, options and states stay valid while the top-level command exists.
-// Threading: one thread.
+// proto/cli/command.h: the description of a command and its options, and the parser of a command
+// line.
 #pragma once
 
 #include <any>
@@ -19,6 +16,11 @@
 #include "base/time.h"
 
 namespace asterias::cli {
+
+// The description of a command and its options, which command.h uses to parse a command line.
+// 1. The help lists options and subcommands in the order in which they were added.
+// 2. References to commands, options and states stay valid while the top-level command exists.
+// Threading: one thread.
 
 using Words = std::vector<std::string>;
 
@@ -159,5 +161,18 @@ private:
 };
 
 Words split(std::string_view text, char separator);
+
+// Parses a command line into the variables that a Command's options name.
+// Threading: one thread.
+struct Parsed {
+    enum class Outcome : uint8_t { Run, Help, Version, Mistake };
+    Outcome outcome = Outcome::Run;
+    const Command* command = nullptr;  // the last subcommand named before any unexpected word
+    std::string text;                  // the help text or the error message
+    std::string unexpected;            // the first word that the command does not take
+};
+// `words` are the arguments without the program name. If `program` has the option --version, that
+// option stops the parsing, as --help does.
+Parsed parse(Command& program, const Words& words);
 
 }  // namespace asterias::cli

@@ -1,18 +1,22 @@
-// proto/dns/message.h: parses a DNS query, and writes its response into a given buffer, without
-// allocating. Reference: RFC 1035, section 4; RFC 6891 (EDNS); RFC 4343 (letter case).
-// Threading: values.
+// proto/dns/message.h: DNS queries and responses, for the server and for its clients.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <optional>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "base/result.h"
 #include "proto/dns/limits.def"
 
 namespace asterias::dns {
+
+// Parses a DNS query, and writes its response into a given buffer, without allocating. Reference:
+// RFC 1035, section 4; RFC 6891 (EDNS); RFC 4343 (letter case).
+// Threading: values.
 
 enum class Type : uint16_t {
     A = 1,
@@ -125,5 +129,30 @@ private:
 
 // Returns the zone name in lower case with a trailing dot. Errors: InvalidArgument.
 Result<std::string> normal_zone(std::string_view text);
+
+// The other side, for the simulator and for tests: writes a query, and reads a response strictly.
+// Threading: pure functions.
+
+// With EDNS, unless `udp_bytes` is 0. Requires: the labels of `name` are not too long.
+std::string write_query(uint16_t id, std::string_view name, Type type, uint16_t udp_bytes = 0);
+
+struct Record {
+    std::string owner;  // with a dot at its end
+    Type type;
+    uint32_t ttl;
+    std::string data;
+};
+struct Response {
+    uint16_t id = 0;
+    Rcode rcode = Rcode::NoError;
+    bool is_authoritative = false, is_truncated = false;
+    std::array<std::vector<Record>, 3> sections{};  // without OPT
+
+    const std::vector<Record>& of(Section section) const {
+        return sections[std::to_underlying(section)];
+    }
+};
+// nullopt: a name, a length or a count is wrong.
+std::optional<Response> read_response(std::string_view message);
 
 }  // namespace asterias::dns

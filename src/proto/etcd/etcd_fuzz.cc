@@ -1,8 +1,7 @@
 // Bytes as a request in both encodings. What is accepted is the same after the other encoding.
 #include "base/check.h"
-#include "proto/etcd/auth.h"
-#include "proto/etcd/concurrency.h"
 #include "proto/etcd/requests.h"
+#include "proto/etcd/services.h"
 
 using namespace asterias;
 using namespace asterias::etcd;

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "proto/etcd/field.h"
-#include "proto/grpc/status.h"
+#include "proto/grpc/framing.h"
 
 namespace asterias::etcd {
 

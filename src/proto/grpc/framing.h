@@ -1,13 +1,55 @@
-// proto/grpc/framing.h: the messages in the body of a call. gRPC puts a flag and a length before
-// each, and its JSON gateway takes one object after the other.
+// proto/grpc/framing.h: the messages in the body of a gRPC call, and the status with which it ends.
+#pragma once
+
+#include <expected>
+#include <string>
+
+#include "proto/http/request.h"
+
+namespace asterias::grpc {
+
+// How a call of gRPC ends, in trailers and in the JSON of its gateway.
+// Reference: "gRPC over HTTP2" of the gRPC project. Threading: values.
+
+enum class Code : uint8_t {
+    Ok = 0,
+    Cancelled = 1,
+    Unknown = 2,
+    InvalidArgument = 3,
+    DeadlineExceeded = 4,
+    NotFound = 5,
+    PermissionDenied = 7,
+    ResourceExhausted = 8,
+    FailedPrecondition = 9,
+    OutOfRange = 11,
+    Unimplemented = 12,
+    Internal = 13,
+    Unavailable = 14,
+    Unauthenticated = 16,
+};
+
+struct Status {
+    Code code = Code::Ok;
+    std::string message{};
+    bool operator==(const Status&) const = default;
+};
+
+template <typename T = void>
+using Answered = std::expected<T, Status>;
+
+inline std::unexpected<Status> refused(Code code, std::string message) {
+    return std::unexpected(Status{code, std::move(message)});
+}
+
+// grpc-status, and grpc-message if there is one.
+http::Pairs trailers_of(const Status& status);
+int http_status_of(Code code);
+
+// The messages in the body of a call. gRPC puts a flag and a length before each, and its JSON
+// gateway takes one object after the other.
 // 1. The result does not depend on how the body was cut into pieces.
 // 2. Memory grows with the bytes received, never with a length that was announced.
 // Threading: one owner.
-#pragma once
-
-#include "proto/grpc/status.h"
-
-namespace asterias::grpc {
 
 enum class Encoding : uint8_t { Protobuf, Json };
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "proto/policy/action.h"
+#include "proto/policy/question.h"
 
 namespace asterias::policy {
 

@@ -2,15 +2,37 @@
 // Threading: values.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
-#include "proto/policy/action.h"
 #include "proto/policy/limits.def"
 
 namespace asterias::policy {
+
+// What a request can need a right for. Threading: constants.
+
+enum class Action : uint8_t {
+#define ACTION(name, ...) name,
+#include "proto/policy/actions.def"
+};
+
+enum class Subject : uint8_t { Object, Bucket };
+
+struct ActionRow {
+    std::string_view name;
+    Subject subject;
+};
+inline constexpr ActionRow kActions[] = {
+#define ACTION(name, right, subject) {#name, Subject::subject},
+#include "proto/policy/actions.def"
+};
+
+constexpr const ActionRow& row_of(Action action) { return kActions[std::to_underlying(action)]; }
 
 // The answer is Maybe if it depends on something unknown: on the tags of an object that was not
 // read, or on the key if a whole prefix is meant. std::min is "and", and std::max is "or".

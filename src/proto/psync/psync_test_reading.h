@@ -2,7 +2,7 @@
 // size. For the tests and the fuzzer.
 #pragma once
 
-#include "proto/psync/write_stream.h"
+#include "proto/psync/replication.h"
 
 namespace asterias::psync {
 

@@ -1,16 +1,20 @@
-// proto/regex/pattern.h: a regular expression from a client, in the syntax of RE2.
-//
-// 1. A match takes time linear in the length of the text, for every pattern.
-// 2. A compiled pattern has bounded memory (limits.def).
+// proto/regex/pattern.h: regular expressions from clients, and the selection of names by them.
 #pragma once
 
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/result.h"
 
 namespace asterias::regex {
+
+// A regular expression from a client, in the syntax of RE2.
+//
+// 1. A match takes time linear in the length of the text, for every pattern.
+// 2. A compiled pattern has bounded memory (limits.def).
 
 // Copies share the compiled program.
 class Pattern {
@@ -35,5 +39,34 @@ private:
 
     std::shared_ptr<const Program> program_;
 };
+
+// Selects the names in which a regular expression occurs, byte by byte, as PCRE does for RabbitMQ.
+// RE2 has no lookaround, so a selector splits the three forms by which operators exclude names into
+// several patterns:
+// 1. Lookaheads at the beginning, as in ^(?!amq\.).*
+// 2. A negative lookbehind at the end, as in .*(?<!\.dead)$, unless flags such as (?i) precede it
+// 3. A negative lookahead before every byte, as in ^((?!dead).)*$
+// Any other lookaround is an error, and so is a back reference.
+class Selector {
+public:
+    // Errors: as Pattern::compile().
+    static Result<Selector> compile(std::string_view source);
+
+    bool selects(std::string_view name) const;
+    // The sum of Pattern::size() over its patterns.
+    size_t size() const;
+
+private:
+    struct Part {
+        Pattern pattern;
+        bool must_occur;
+    };
+    Result<> add(const std::string& source, bool must_occur);
+
+    std::vector<Part> parts_;
+};
+
+// Returns a text with which all selected names begin, without compiling. It may be empty.
+std::string required_prefix(std::string_view source);
 
 }  // namespace asterias::regex

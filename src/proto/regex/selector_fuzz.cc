@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "base/check.h"
-#include "proto/regex/selector.h"
+#include "proto/regex/pattern.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias::regex;

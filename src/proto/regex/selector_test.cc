@@ -1,6 +1,6 @@
-#include "proto/regex/selector.h"
-
 #include <gtest/gtest.h>
+
+#include "proto/regex/pattern.h"
 
 namespace asterias::regex {
 namespace {

@@ -1,7 +1,7 @@
 #include "proto/s3/encryption.h"
 
 #include "base/result.h"
-#include "proto/s3/digest.h"
+#include "proto/s3/payload.h"
 #include "proto/s3/xml.h"
 #include "wire/json/json.h"
 

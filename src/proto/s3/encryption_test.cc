@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "proto/s3/digest.h"
+#include "proto/s3/payload.h"
 #include "wire/json/json.h"
 
 namespace asterias::s3::encryption_test {

@@ -1,6 +1,6 @@
 #include "proto/s3/host.h"
 
-#include "proto/http/host.h"
+#include "proto/http/request.h"
 
 namespace asterias::s3 {
 

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "proto/http/url.h"
 #include "proto/s3/dates.h"
-#include "proto/s3/digest.h"
+#include "proto/s3/payload.h"
 #include "wire/json/json.h"
 
 namespace asterias::s3 {
@@ -56,7 +56,7 @@ constexpr std::string_view kReadParameters =
     "versionId partNumber response-content-type response-content-language response-expires "
     "response-cache-control response-content-disposition response-content-encoding";
 
-// The features of buckets that edge/s3/absent.cc reports as not in use.
+// The features of buckets that edge/s3/bucket_settings.cc reports as not in use.
 constexpr std::string_view kAbsentFeatures =
     "abac accelerate analytics intelligent-tiering inventory logging metadataConfiguration "
     "metadataTable metrics replication requestPayment website";

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "proto/http/request.h"
-#include "proto/policy/action.h"
+#include "proto/policy/question.h"
 #include "proto/s3/fault.h"
 #include "proto/s3/host.h"
 

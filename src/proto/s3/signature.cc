@@ -8,7 +8,7 @@
 #include "base/result.h"
 #include "proto/http/url.h"
 #include "proto/s3/dates.h"
-#include "proto/s3/digest.h"
+#include "proto/s3/payload.h"
 #include "wire/json/json.h"
 
 namespace asterias::s3 {

@@ -2,7 +2,7 @@
 // command, one in each line. A context survives storage, and a command takes at most one.
 #include "base/check.h"
 #include "proto/http/message.h"
-#include "proto/trace/carrier.h"
+#include "proto/trace/context.h"
 #include "proto/trace/otlp.h"
 
 namespace asterias::trace {

@@ -2,7 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "proto/trace/carrier.h"
+#include "proto/trace/context.h"
 #include "proto/trace/otlp.h"
 
 namespace asterias::trace {

@@ -1,8 +1,7 @@
 // The bytes of a client: a request, and then frames. Frames that arrive byte by byte give the same
 // result as frames that arrive at once.
 #include "base/check.h"
-#include "proto/websocket/frames.h"
-#include "proto/websocket/handshake.h"
+#include "proto/websocket/websocket.h"
 
 namespace asterias::websocket {
 namespace {

@@ -1,8 +1,7 @@
 // Tests the frames with the examples of RFC 6455, and the rule for origins.
-#include <gtest/gtest.h>
+#include "proto/websocket/websocket.h"
 
-#include "proto/websocket/frames.h"
-#include "proto/websocket/handshake.h"
+#include <gtest/gtest.h>
 
 namespace asterias::websocket {
 namespace {

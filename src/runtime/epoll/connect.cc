@@ -5,7 +5,6 @@
 
 #include "port/sync.h"
 #include "runtime/epoll/net.h"
-#include "runtime/epoll/tls/dial.h"
 #include "runtime/epoll/tls/peer_tls.h"
 
 namespace asterias::runtime {

@@ -3,8 +3,7 @@
 #pragma once
 
 #include "core/swim/swim.h"
-#include "service/agent/envelope.h"
-#include "service/agent/streams.h"
+#include "service/agent/encryption.h"
 
 namespace asterias::agent {
 

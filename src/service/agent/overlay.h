@@ -2,8 +2,7 @@
 #pragma once
 
 #include "service/agent/events.h"
-#include "service/agent/finder.h"
-#include "service/agent/index.h"
+#include "service/agent/search.h"
 #include "service/agent/totals.h"
 
 namespace asterias::agent {

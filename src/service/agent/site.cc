@@ -1,6 +1,6 @@
 #include "service/agent/site.h"
 
-#include "core/peer/codec.h"
+#include "core/peer/peer.h"
 
 namespace asterias::agent {
 namespace {

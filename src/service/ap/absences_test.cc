@@ -1,6 +1,6 @@
-#include "service/ap/absences.h"
-
 #include <gtest/gtest.h>
+
+#include "service/ap/links.h"
 
 namespace asterias::ap {
 namespace {

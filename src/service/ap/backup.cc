@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "facet/ap/items.h"
+#include "facet/ap/cell.h"
 
 namespace asterias::ap {
 namespace {

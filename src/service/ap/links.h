@@ -9,15 +9,65 @@
 #pragma once
 
 #include <map>
+#include <optional>
 
-#include "facet/ap/orders.h"
+#include "base/ids.h"
+#include "base/time.h"
+#include "facet/ap/request_batch.h"
 #include "port/sync.h"
-#include "service/ap/absences.h"
 #include "service/ap/placement.h"
 #include "service/router/router.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::ap {
+
+// What a shard concludes from the times at which copies come and go.
+//
+// 1. A copy that is not connected yet is not unreachable. It is *awaited* for kTryingTime after the
+//    shard has started or has stood still, and after its connection broke. A node that falls silent
+//    is not awaited, because the failure detector has waited for it already.
+// 2. For kCatchingUp after a copy has returned, or the shard has stood still, either side may lack
+//    writes of the other.
+// Threading: one shard, which tells it the time.
+
+// Longer than one attempt to connect, with its handshake and the first beat.
+inline constexpr Duration kTryingTime = seconds(2);
+inline constexpr Duration kCatchingUp = seconds(60);
+
+enum class Presence : uint8_t {
+    Up,
+    Unconnected,  // and not suspected
+    Silent,       // its node is suspected, or it has failed an order lately
+    Lost,         // its node no longer has its directory
+};
+
+class Absences {
+public:
+    // At every tick of the shard.
+    void tick(Instant now);
+    // `absent` has all copies that are not up.
+    void look(Instant now, const std::map<KeyspaceId, Presence>& absent);
+    void expect_stale_copies(Instant now) { stale_until_ = now + kCatchingUp; }
+
+    // These two also hold for what has happened since the last tick and the last look.
+    bool is_awaited(Instant now, KeyspaceId copy, Presence presence) const;
+    // Requires: the copy is up.
+    bool may_be_stale(Instant now, KeyspaceId copy) const;
+
+private:
+    struct Absence {
+        Presence presence;
+        Instant since;
+    };
+
+    bool has_stood_still(Instant now, Duration time) const {
+        return !last_tick_ || now - *last_tick_ >= time;
+    }
+
+    std::map<KeyspaceId, Absence> absent_;
+    std::optional<Instant> last_tick_;
+    Instant trying_until_, stale_until_;
+};
 
 inline constexpr Duration kOrderTime = seconds(10);
 
@@ -51,7 +101,7 @@ public:
 
     // Returns true if the replica is up and no request to it has failed recently.
     bool can_reach(const RingCopy* copy) const { return presence(*copy) == Presence::Up; }
-    // Returns true if the replica is unreachable but still worth waiting for (see absences.h).
+    // Returns true if the replica is unreachable but still worth waiting for (see links.h).
     bool awaits(const RingCopy* copy) const;
     // Returns true if the replica or this node was away recently. Requires: can_reach(copy).
     bool may_be_stale(const RingCopy* copy) const {

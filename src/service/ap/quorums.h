@@ -12,17 +12,42 @@
 // 5. Before a copy takes a key for expired, empty or of another type, it merges the whole key from
 //    all copies that can be reached, whatever R is.
 // 6. Unless a command is strict, R and W shrink to the copies that can be reached. But a command
-//    that lacks owners first waits for those that are awaited (absences.h).
+//    that lacks owners first waits for those that are awaited (links.h).
 // Threading: one shard.
 #pragma once
 
 #include <deque>
+#include <memory>
 
 #include "port/scope.h"
+#include "port/sync.h"
 #include "service/ap/exchange.h"
-#include "service/ap/gate.h"
 
 namespace asterias::ap {
+
+// Lets so many tasks in at a time, in the order of their arrival.
+// Threading: one shard.
+class Gate {
+public:
+    Gate(port::Shard& shard, size_t places) : shard_(shard), free_(places) {}
+
+    // True if the caller has a place. Otherwise it has to await wait().
+    bool try_enter() { return free_ > 0 && free_-- > 0; }
+    port::Task<> wait() {
+        const auto turn = waiting_.emplace_back(std::make_shared<port::Signal>(shard_));
+        co_await turn->wait();
+    }
+    void leave() {
+        if (waiting_.empty()) return void(++free_);
+        waiting_.front()->notify();
+        waiting_.pop_front();
+    }
+
+private:
+    port::Shard& shard_;
+    size_t free_;
+    std::deque<std::shared_ptr<port::Signal>> waiting_;
+};
 
 // A keyspace, as this node sees it.
 struct View {

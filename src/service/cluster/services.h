@@ -4,19 +4,19 @@
 
 #include "service/cluster/balancer/balancer.h"
 #include "service/cluster/calls.h"
-#include "service/cluster/health/clock_watch.h"
+#include "service/cluster/health/clocks.h"
 #include "service/cluster/health/diagnosis.h"
 #include "service/cluster/keyspaces/gossip.h"
 #include "service/cluster/keyspaces/keyspace_changer.h"
 #include "service/cluster/keyspaces/lender.h"
 #include "service/cluster/keyspaces/mover.h"
+#include "service/cluster/keyspaces/resharder.h"
 #include "service/cluster/keyspaces/ring_keeper.h"
-#include "service/cluster/keyspaces/sizer.h"
 #include "service/cluster/membership/locator.h"
 #include "service/cluster/membership/replacer.h"
 #include "service/cluster/recovery/recoverer.h"
 #include "service/cluster/repair/repairs.h"
-#include "service/cluster/trust/trust_keeper.h"
+#include "service/cluster/trust_keeper.h"
 #include "service/node/shard/options.h"
 
 namespace asterias::node {

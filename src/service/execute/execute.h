@@ -92,7 +92,7 @@ using StreamId = TaggedId<struct StreamIdTag>;
 struct Request {
     kv::Command command;
     Demand demand{};
-    // Above 0. The completion is called after this time without progress (patience.h).
+    // Above 0. The completion is called after this time without progress (progress_timeout.h).
     Duration remaining = seconds(5);
     StreamId stream;
 };

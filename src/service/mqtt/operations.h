@@ -3,7 +3,7 @@
 #pragma once
 
 #include "facet/mqtt/bridge_calls.h"
-#include "facet/mqtt/survey.h"
+#include "facet/mqtt/calls.h"
 #include "service/cluster/feature.h"
 
 namespace asterias::node {

@@ -7,10 +7,25 @@
 // Threading: shard 0.
 #pragma once
 
+#include "facet/health/probe.h"
+#include "port/shard.h"
+#include "port/task.h"
 #include "service/names/parts.h"
-#include "service/names/probe.h"
+#include "service/names/view.h"
 
 namespace asterias::names {
+
+// One health check. Each connection, also one for a host name or a redirect, goes to a numeric
+// address that check-networks allows. Threading: shard 0.
+
+inline constexpr std::string_view kNotAllowed = "check-networks does not allow this address";
+
+// `preamble` begins each connection to the asked host and port.
+// Errors: Limit (this node cannot ask), Closed.
+// The references outlive the task, which ends within a few seconds once `stops` is true.
+port::Task<Result<health::Verdict>> probe(port::Shard& shard, health::Probe asked,
+                                          std::string preamble, const SharedCopy& copy,
+                                          const bool& stops);
 
 class Checker {
 public:

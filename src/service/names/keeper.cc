@@ -2,7 +2,10 @@
 
 #include "base/hash.h"
 #include "core/store/facet.h"
+#include "facet/names/requests.h"
+#include "facet/parse/use.h"
 #include "facet/sql/findings.h"
+#include "service/cluster/access.h"
 
 namespace asterias::names {
 namespace {
@@ -151,3 +154,24 @@ void Keeper::find_in_directory(std::vector<admin::Finding>& found) const {
 }
 
 }  // namespace asterias::names
+
+namespace asterias::node {
+namespace {
+
+port::Task<Result<Findings>> measure_names(ClusterAccess& access) {
+    kv::Command question = names::command_of(names::Call::Changes, {Bytes::literal("0")});
+    question.number2 = kv::kAskForUse;
+    const kv::Reply used = CO_TRY(co_await access.ask_facet(std::move(question)));
+    Findings found;
+    if (used.kind == kv::Reply::Kind::Integer)
+        found.uses["names-bytes-max"] = static_cast<uint64_t>(used.integer);
+    co_return found;
+}
+
+}  // namespace
+
+// Measures the size of the registry. Each node's Keeper reports the findings about the names.
+
+Feature names_feature() { return {.facet = kv::Facet::Names, .find = measure_names}; }
+
+}  // namespace asterias::node

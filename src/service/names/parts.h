@@ -5,7 +5,7 @@
 #include "base/metrics.h"
 #include "port/scope.h"
 #include "service/execute/execute.h"
-#include "service/names/copy.h"
+#include "service/names/view.h"
 
 namespace asterias::feed {
 class Channel;

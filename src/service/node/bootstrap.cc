@@ -6,7 +6,7 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/keyspaces/gossip.h"
 #include "service/cluster/membership/locator.h"
-#include "service/cluster/trust/trust_keeper.h"
+#include "service/cluster/trust_keeper.h"
 #include "service/node/identity/join.h"
 
 namespace asterias::node {

@@ -4,7 +4,7 @@
 #include <cstdlib>
 
 #include "core/raft/types.h"
-#include "service/cluster/balancer/report.h"
+#include "service/cluster/balancer/surveyor.h"
 #include "service/cluster/membership/replica_change.h"
 #include "service/node/identity/join.h"
 #include "service/node/identity/keyspaces.h"

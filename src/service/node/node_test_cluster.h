@@ -15,7 +15,7 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/health/probes.h"
 #include "service/cluster/keyspaces/slice.h"
-#include "service/cluster/membership/leader_change.h"
+#include "service/cluster/membership/replica_change.h"
 #include "service/cluster/services.h"
 #include "service/node/identity/join.h"
 #include "service/node/node.h"

@@ -1,7 +1,7 @@
 // Tests joining, draining, leaving, moving and balancing, with whole nodes in virtual time.
 #include "service/cluster/membership/upgrade.h"
 #include "service/node/growing_test_cluster.h"
-#include "service/node/shard/reshard.h"
+#include "service/node/shard/journals.h"
 
 namespace asterias::node::roster_test {
 namespace {

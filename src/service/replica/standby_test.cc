@@ -1,6 +1,6 @@
 // A leader in the roles of a pair of sites (core/standby).
-#include "core/standby/batches.h"
-#include "core/standby/refusal.h"
+#include "core/standby/group.h"
+#include "core/standby/orders.h"
 #include "core/store/items.h"
 #include "service/replica/leader_test_bench.h"
 

@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "core/restore/mixture.h"
+#include "core/restore/choice.h"
 #include "port/co_try.h"
 
 namespace asterias::restore {

@@ -1,11 +1,11 @@
 #include "service/restore/items.h"
 
 #include "core/catalogue/boundary.h"
-#include "core/restore/holders.h"
+#include "core/restore/moment.h"
 #include "core/store/request_result.h"
-#include "facet/ap/items.h"
+#include "facet/ap/cell.h"
 #include "facet/ap/key.h"
-#include "service/restore/cursor.h"
+#include "service/restore/replayer.h"
 
 namespace asterias::restore {
 namespace {

@@ -1,7 +1,5 @@
-// service/restore/reader.h: reads the scheduled backups of a store.
-// 1. A call that fails, or finds no file, is repeated after a rest.
-// 2. Listings only add names, and the end of a timeline is listed until it shows nothing new.
-// Errors: those of port::ObjectStore; Unsupported. Threading: one shard.
+// service/restore/reader.h: reads the scheduled backups of a store, and finds a requested moment in
+// them.
 #pragma once
 
 #include <functional>
@@ -11,6 +9,11 @@
 #include "port/object_store.h"
 
 namespace asterias::restore {
+
+// Reads the scheduled backups of a store.
+// 1. A call that fails, or finds no file, is repeated after a rest.
+// 2. Listings only add names, and the end of a timeline is listed until it shows nothing new.
+// Errors: those of port::ObjectStore; Unsupported. Threading: one shard.
 
 // Returns after the given time.
 using Rest = std::function<port::Task<>(Duration)>;
@@ -51,5 +54,18 @@ private:
     port::ObjectStore& store_;
     const Rest rest_;
 };
+
+// Finds the moment that a wish means, by reading a few segments.
+// Threading: one shard.
+struct Found {
+    stream::Moment moment;
+    backup::SegmentName segment;  // that has the moment
+    stream::Lineage lineage;      // of that segment
+};
+
+// Adds to `notes` why a later moment was passed over. The caller awaits the task, so the references
+// outlive it. Errors: those of the reader; NotFound; Conflict (there are only inexact moments).
+port::Task<Result<Found>> find_moment(Reader& reader, const History& history, Wish wish,
+                                      std::vector<std::string>& notes);
 
 }  // namespace asterias::restore

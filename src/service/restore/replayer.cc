@@ -3,17 +3,14 @@
 #include <map>
 #include <ranges>
 
-#include "core/backup/branches.h"
-#include "core/restore/coverage.h"
-#include "core/restore/holders.h"
-#include "core/restore/mixture.h"
-#include "core/restore/settle.h"
+#include "core/backup/layout.h"
+#include "core/restore/choice.h"
+#include "core/restore/moment.h"
 #include "core/stream/rows.h"
 #include "core/trust/identity.h"
 #include "core/trust/trust.h"
 #include "port/co_try.h"
-#include "service/restore/cursor.h"
-#include "service/restore/search.h"
+#include "service/restore/reader.h"
 
 namespace asterias::restore {
 namespace {
@@ -379,6 +376,13 @@ std::unexpected<Error> not_restorable(const Found& target, const Shortfall& shor
     return fail(shortfall.loss.empty() ? Errc::NotFound : Errc::Corrupt, std::move(text));
 }
 
+constexpr size_t kBatchBytes = 4 * 1024 * 1024, kBytesOfWrite = 32;
+constexpr Duration kStallRest = milliseconds(20);
+// A compaction that ends may free space.
+constexpr Duration kFullMost = seconds(5);
+// Compactions that lack space give up, and that shows only as a stall.
+constexpr Duration kStallMost = seconds(120);
+
 }  // namespace
 
 bool Selection::has_bulk_between(std::string_view first, std::string_view last) const {
@@ -411,6 +415,43 @@ port::Task<Result<Replayed>> replay(Reader& reader, port::Engine& engine, Replay
         result.notes.push_back(not_restorable(target, *shortfall).error().context);
         target = *shortfall->last_whole;
     }
+}
+
+void EngineWriter::add(kv::Write write) {
+    bytes_ += kBytesOfWrite + write.key.size() + write.record.size();
+    if (!write.until.empty())
+        batch_.del_range(std::move(write.key), std::move(write.until));
+    else if (write.record.empty())
+        batch_.del(std::move(write.key));
+    else
+        batch_.put(std::move(write.key), std::move(write.record));
+}
+
+// The letter of its space begins each key.
+void EngineWriter::clear() {
+    batch_.clear();
+    add({Bytes::literal("a"), {}, Bytes::literal("{")});
+}
+
+bool EngineWriter::is_full() const { return bytes_ >= kBatchBytes; }
+
+port::Task<Result<>> EngineWriter::flush() {
+    if (batch_.empty()) co_return Result<>();
+    batch_.keep_last_writes();
+    for (Duration waited{}, full_for{};; waited += kStallRest) {
+        const auto written = engine_.write(batch_);
+        if (written) break;
+        if (written.error().code != Errc::NoSpace) co_return std::unexpected(written.error());
+        full_for = engine_.lacks_space() ? full_for + kStallRest : Duration();
+        if (full_for >= kFullMost || waited >= kStallMost)
+            co_return fail(Errc::NoSpace,
+                           "the temporary directory is full. Name one with room for the data, "
+                           "with --temp-dir");
+        co_await rest_(kStallRest);
+    }
+    batch_.clear();
+    bytes_ = 0;
+    co_return Result<>();
 }
 
 }  // namespace asterias::restore

@@ -1,18 +1,48 @@
-// service/router/near_reads.h: bounded reads on their way to a copy on this node or in its zone. A
-// read that no such copy answers soon is given back, and the router sends it to the leader.
-// Threading: one shard.
+// service/router/near_reads.h: the commands that do not go to a leader: bounded reads (R7), and
+// those of the mode `ap`.
 #pragma once
 
 #include <deque>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "base/metrics.h"
 #include "port/shard.h"
-#include "service/router/outlet.h"
+#include "service/execute/execute.h"
+#include "service/forward/codec.h"
 
 namespace asterias::router {
 
+// How the commands of a gateway leave for replicas.
+
+// One command on its way out; the command is the router's and holds until forward() returns.
+struct Departure {
+    uint64_t ticket;
+    uint64_t sequence;
+    uint32_t remaining_ms;
+    const kv::Command* command;
+    execute::StreamId stream{};
+    replica::Freshness freshness{};  // in replica::kNearEpoch
+};
+
+// The way to a replica, here or elsewhere. Between two calls that return true for one node the way
+// there is the same, or Router::on_peer_down was called: an epoch goes one way (R1).
+class Outlet {
+public:
+    virtual ~Outlet() = default;
+    // False: no way there now; nothing was sent.
+    virtual bool forward(NodeId to, const replica::ForwardHead& head,
+                         const std::vector<Departure>& commands) = 0;
+    // Asks for run() at the end of this turn.
+    virtual void wake_router() = 0;
+    // Commands wait for the keyspace of this facet, which does not exist. Repeated while they do.
+    virtual void want_keyspace(kv::Facet) {}
+};
+
+// Bounded reads on their way to a copy on this node or in its zone. A read that no such copy
+// answers soon is given back, and the router sends it to the leader.
+// Threading: one shard.
 class NearReads {
 public:
     struct Read {

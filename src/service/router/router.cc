@@ -6,10 +6,10 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "core/catalogue/catalogue.h"
-#include "core/catalogue/ring_load.h"
+#include "core/catalogue/restore.h"
 #include "core/store/items.h"
 #include "facet/script/call.h"
-#include "service/execute/patience.h"
+#include "service/execute/progress_timeout.h"
 
 namespace asterias::router {
 

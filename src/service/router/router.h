@@ -20,7 +20,7 @@
 // leaves its group runs over several groups only if no later command of its connection was sent,
 // and is else answered TRYAGAIN. So a connection is also held behind a script that may leave;
 // (R9) a timeout starts again when a command ahead is served: the oldest of its group, one that
-// holds its connection, or one that the leader reports (service/execute/patience.h).
+// holds its connection, or one that the leader reports (service/execute/progress_timeout.h).
 // Threading: one shard.
 #pragma once
 
@@ -37,7 +37,7 @@
 #include "service/router/catalogue.h"
 #include "service/router/limits.def"
 #include "service/router/near_reads.h"
-#include "service/router/script_habits.h"
+#include "service/router/scripts.h"
 
 namespace asterias::router {
 
@@ -230,7 +230,7 @@ private:
     bool follow_script(Flight& flight, const kv::Reply& reply);
     bool cross_together(uint64_t serial, Parked& first);
     void end_together(std::map<uint64_t, Parked> scripts, Instant begun, execute::Outcome outcome);
-    // modes.cc
+    // near_reads.cc
     std::optional<replica::Freshness> freshness_of(const Parked& what, const Wanted& wanted);
     bool is_writing(execute::StreamId stream);
     bool read_near(uint64_t serial, Parked& what, const Wanted& wanted);

@@ -1,10 +1,24 @@
 // Scripts that may leave their group, and the order of their connections (R8).
+#include "service/router/scripts.h"
+
+#include "base/ascii.h"
 #include "core/store/evaluation.h"
 #include "facet/script/call.h"
 #include "service/router/router.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::router {
 namespace {
+
+// A key that a script does not name may lie in its group by chance, but not so often in a row.
+constexpr uint8_t kRunsEnough = 16, kHasLeft = UINT8_MAX;
+constexpr size_t kScriptsKnownMost = 16 * 1024;
+
+bool cannot_call_facets(const kv::Command& script) {
+    if (kv::named_by(script) != kv::NamedBy::Text) return false;
+    const std::string text = lower_case(script.values[kv::kScriptName].view());
+    return !text.contains("queue.") && !text.contains("exchange.") && !text.contains("topic.");
+}
 
 constexpr std::string_view kScriptOvertaken =
     "TRYAGAIN nothing was done: the script has used another partition, a queue or a topic for the "
@@ -17,7 +31,49 @@ bool is_plain_script(const kv::Command& command) {
     return kv::runs_script(command) && command.request.client.empty() && command.fence.empty();
 }
 
+// The first OK is the reply. Otherwise a group that could not be asked outweighs NOTBUSY.
+struct Killing {
+    execute::Completion done;
+    size_t unanswered = 0;
+    std::optional<execute::Outcome> worst{};
+
+    void take(execute::Outcome outcome) {
+        --unanswered;
+        if (!done) return;
+        const bool has_killed = outcome.reply.kind != kv::Reply::Kind::Error;
+        if (!worst || has_killed || errors::is(worst->reply, errors::NotBusy))
+            worst = std::move(outcome);
+        if (has_killed || unanswered == 0) std::exchange(done, nullptr)(std::move(*worst));
+    }
+};
+
 }  // namespace
+
+uint8_t& ScriptHabits::runs_of(const kv::Command& script) {
+    if (runs_.size() > kScriptsKnownMost) runs_.clear();
+    return runs_[std::hash<Bytes>{}(script.values[kv::kScriptName])];
+}
+
+bool ScriptHabits::stays(const kv::Command& command, bool is_alone) {
+    if (!kv::runs_script(command))
+        return std::ranges::all_of(command.batch,
+                                   [&](const kv::Command& one) { return stays(one, is_alone); });
+    uint8_t& runs = runs_of(command);
+    // Some clients write a new script for each call.
+    if (runs == 0 && is_alone && cannot_call_facets(command)) runs = kRunsEnough;
+    return runs == kRunsEnough;
+}
+
+void ScriptHabits::note(const kv::Command& command, bool has_left) {
+    for (const kv::Command& one : command.batch)
+        note(one, has_left);
+    if (!kv::runs_script(command)) return;
+    uint8_t& runs = runs_of(command);
+    if (has_left)
+        runs = kHasLeft;
+    else if (runs < kRunsEnough)
+        ++runs;
+}
 
 void Router::begin_script(Flight& f) {
     if (!catalogue_->has_crossing_scripts ||
@@ -136,6 +192,21 @@ void Router::end_together(std::map<uint64_t, Parked> scripts, Instant begun,
             group->second.durations->record_micros(static_cast<uint64_t>(taken / microseconds(1)));
         what.done({is_done ? std::move(reply.items.at(i++)) : kv::Reply(reply), outcome.evidence});
     }
+}
+
+// SCRIPT KILL and FUNCTION KILL name no key, and the script may run in any keyspace or partition.
+// So every group is asked.
+
+void Router::kill_scripts(execute::Request request, execute::Completion done) {
+    const auto killing = std::make_shared<Killing>(std::move(done));
+    for (const Partition& holder : holders_) {
+        if (holder.mode == dial::Mode::Ap || !groups_.contains(holder.group)) continue;
+        ++killing->unanswered;
+        request.command.keyspace = holder.id;
+        execute_in(holder.group, request,
+                   [killing](execute::Outcome outcome) { killing->take(std::move(outcome)); });
+    }
+    if (killing->unanswered == 0) fail_later(std::move(killing->done), execute::kClusterDown);
 }
 
 }  // namespace asterias::router

@@ -6,7 +6,7 @@
 #include "port/shard.h"
 #include "port/task.h"
 #include "service/rpc/frame.h"
-#include "service/rpc/versions.h"
+#include "service/rpc/hello.h"
 
 namespace asterias::rpc {
 

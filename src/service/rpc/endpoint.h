@@ -40,7 +40,7 @@
 #include "port/scope.h"
 #include "port/shard.h"
 #include "service/rpc/frame.h"
-#include "service/rpc/versions.h"
+#include "service/rpc/hello.h"
 
 namespace asterias::rpc {
 

@@ -1,11 +1,22 @@
 #include "service/rpc/hello.h"
 
+#include <algorithm>
 #include <optional>
+#include <string>
 
 #include "wire/fields.h"
 
 namespace asterias::rpc {
 namespace {
+
+std::string name_of(const Party& party) { return "node " + to_string(party.node); }
+
+std::string protocols_of(const Party& party) {
+    const Versions& versions = party.versions;
+    const std::string newest = std::to_string(versions.protocol_max);
+    if (versions.protocol_min == versions.protocol_max) return "protocol " + newest;
+    return "protocols " + std::to_string(versions.protocol_min) + " to " + newest;
+}
 
 constexpr uint32_t kNode = 1, kIncarnation = 2, kShard = 3, kLane = 4, kMeant = 5, kRefusal = 6,
                    kEarlier = 7, kDisowned = 8, kThrough = 9, kNewestProtocol = 10,
@@ -30,6 +41,24 @@ std::vector<Incarnation> read_starts(wire::Fields& fields) {
 }
 
 }  // namespace
+
+Result<uint64_t> agree(const Party& self, const Party& peer, uint64_t released_level) {
+    const bool is_peer_earlier = peer.versions.protocol_max < self.versions.protocol_max;
+    const Party& earlier = is_peer_earlier ? peer : self;
+    const Party& later = is_peer_earlier ? self : peer;
+    if (earlier.versions.protocol_max < later.versions.protocol_min)
+        return fail(Errc::Conflict, name_of(earlier) + " runs an earlier version of asterias (" +
+                                        protocols_of(earlier) + ") than " + name_of(later) + " (" +
+                                        protocols_of(later) +
+                                        "). Start the same version on all nodes");
+    if (peer.versions.level < released_level)
+        return fail(Errc::Conflict,
+                    name_of(peer) +
+                        " runs an earlier version of asterias, which cannot read what the cluster "
+                        "stores since asterias upgrade finalize. Start it with the version of " +
+                        name_of(self));
+    return earlier.versions.protocol_max;
+}
 
 Bytes hello_frame(const Header& header, const Hello& hello) {
     FrameBuilder frame;

@@ -1,6 +1,5 @@
 #include "service/sharing/dht.h"
 
-#include "service/sharing/arguments.h"
 #include "wire/json/writer.h"
 
 namespace asterias::sharing {

@@ -3,15 +3,26 @@
 // Threading: one shard.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
+#include <string>
 #include <vector>
 
+#include "base/ascii.h"
+#include "base/result.h"
 #include "core/dht/kademlia.h"
 #include "service/agent/part.h"
 #include "service/sharing/limits.def"
 
 namespace asterias::sharing {
+
+// Numbers in the commands of the agent's socket.
+
+inline Result<uint64_t> number_of(const std::string& name, std::string_view text, uint64_t most) {
+    if (const auto number = to_number(text); number && *number <= most) return *number;
+    return fail(Errc::InvalidArgument, name + " is a number from 0 to " + std::to_string(most));
+}
 
 class Dht final : public agent::Part {
 public:

@@ -1,7 +1,11 @@
 #include "service/sharing/mesh.h"
 
+#include <algorithm>
+
 namespace asterias::sharing {
 namespace {
+
+constexpr size_t kUntriedMax = 256;
 
 static_assert(swarm::kTicksPerSecond * agent::kTick == seconds(1));
 constexpr size_t kLinksWanted = 12;
@@ -9,6 +13,69 @@ constexpr size_t kLinksWanted = 12;
 constexpr size_t kUnsentMax = 3 * swarm::kSlotsPerNeighbour * swarm::kPieceBytes;
 
 }  // namespace
+
+void Providers::Found::add(const peer::Members& more) {
+    for (const NodeId member : more)
+        if (members.size() < kUntriedMax && !peer::contains(members, member))
+            members.push_back(member);
+}
+
+std::optional<NodeId> Providers::next() {
+    peer::Members& members = found_->members;
+    while (!members.empty()) {
+        std::swap(members.back(), members[context_.prng.below(members.size())]);
+        const NodeId member = members.back();
+        members.pop_back();
+        if (std::ranges::binary_search(context_.host.living(), member)) return member;
+    }
+    has_tried_all_ = found_->has_looked;
+    if (found_->is_looking || context_.now() < look_due_) return std::nullopt;
+    look_due_ = context_.now() + backoff_.next();
+    found_->is_looking = true;
+    context_.dht.find_providers(position_, [found = found_](const dht::DhtOutcome& outcome) {
+        found->is_looking = false;
+        found->has_looked = true;
+        found->add(outcome.providers);
+    });
+    return std::nullopt;
+}
+
+namespace {
+constexpr Duration kPartTimeout = seconds(10);
+}
+
+void ManifestFetch::poll() {
+    if (link_ && context_.now() > deadline_) on_lost(*link_);
+    if (link_ || manifest_) return;
+    const auto member = providers_.next();
+    if (!member) return;
+    Link::Owner& owner = *this;
+    link_.emplace(*member, context_.host.open(*member, agent::Channel::Pieces), owner);
+    ask();
+}
+
+void ManifestFetch::ask() {
+    deadline_ = context_.now() + kPartTimeout;
+    link_->send(swarm::AskManifest{id_, bytes_.size()});
+}
+
+void ManifestFetch::on_message(Link& link, const swarm::Message& message) {
+    const auto* part = std::get_if<swarm::ManifestPart>(&message);
+    if (!part || (!part->is_last && part->bytes.size() < swarm::kManifestPartBytes) ||
+        bytes_.size() + part->bytes.size() > swarm::kManifestBytesMax)
+        return on_lost(link);
+    bytes_.append(part->bytes.view());
+    if (!part->is_last) return ask();
+    if (context_.digits_of(bytes_.view()) == id_) manifest_ = swarm::Manifest::parse(bytes_.take());
+    if (manifest_) providers_.add({link.member()});
+    on_lost(link);
+}
+
+void ManifestFetch::on_lost(Link&) {
+    link_.reset();
+    bytes_.clear();
+    changed_.notify();
+}
 
 Mesh::Mesh(Context& context, std::string id, swarm::Exchange& exchange, Providers providers,
            port::Signal& has_jobs)

@@ -2,7 +2,7 @@
 
 #include "base/text.h"
 #include "port/co_try.h"
-#include "service/sharing/manifest_fetch.h"
+#include "service/sharing/mesh.h"
 
 namespace asterias::sharing {
 namespace {

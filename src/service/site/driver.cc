@@ -3,7 +3,7 @@
 #include <ranges>
 
 #include "base/text.h"
-#include "core/backup/schedule.h"
+#include "core/backup/progress.h"
 #include "core/catalogue/pause.h"
 #include "core/catalogue/rings.h"
 #include "core/trust/trust.h"
@@ -12,7 +12,6 @@
 #include "service/node/shard/node_shard.h"
 #include "service/site/findings.h"
 #include "service/site/greeter.h"
-#include "service/site/record.h"
 #include "service/site/steps.h"
 
 namespace asterias::site {

@@ -17,8 +17,8 @@
 #include "core/stream/types.h"
 #include "port/shard.h"
 #include "service/site/link.h"
-#include "wire/admin/plan.h"
-#include "wire/admin/site.h"
+#include "wire/admin/nodes.h"
+#include "wire/admin/status.h"
 
 namespace asterias::node {
 class CallTable;

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "wire/admin/findings.h"
-#include "wire/admin/site.h"
+#include "wire/admin/status.h"
 
 namespace asterias::site {
 

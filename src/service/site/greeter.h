@@ -4,11 +4,11 @@
 
 #include <map>
 
-#include "service/cluster/trust/trust_keeper.h"
+#include "service/cluster/trust_keeper.h"
 #include "service/node/shard/status.h"
 #include "service/site/peer.h"
 #include "service/standby/mirror.h"
-#include "wire/admin/site.h"
+#include "wire/admin/status.h"
 
 namespace asterias::site {
 

@@ -4,7 +4,7 @@
 
 #include <memory>
 
-#include "core/site/messages.h"
+#include "core/site/roles.h"
 #include "service/cluster/access.h"
 #include "service/site/link.h"
 #include "service/stream/source.h"

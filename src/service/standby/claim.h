@@ -1,11 +1,11 @@
 // service/standby/claim.h: the exclusive right to give orders to the groups, and to change the
-// record of core/standby/record.h. Taking a claim raises the epoch in the record. An earlier claim
-// can then store nothing, and a group refuses it from the first order of the new one on.
+// record of core/standby/keyspaces.h. Taking a claim raises the epoch in the record. An earlier
+// claim can then store nothing, and a group refuses it from the first order of the new one on.
 // Threading: shard 0. The object and `access` outlive the tasks.
 #pragma once
 
 #include "core/site/phase.h"
-#include "core/standby/record.h"
+#include "core/standby/keyspaces.h"
 #include "service/cluster/access.h"
 
 namespace asterias::standby {

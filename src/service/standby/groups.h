@@ -1,11 +1,14 @@
-// service/standby/groups.h: gives the orders of one claim to the groups of this site, and remembers
-// what they have reported. Threading: shard 0. The object and the claim outlive the tasks.
+// service/standby/groups.h: gives the orders of one claim to the groups of this site, and applies
+// the recorded moment in all of them.
 #pragma once
 
 #include "core/standby/orders.h"
 #include "service/standby/claim.h"
 
 namespace asterias::standby {
+
+// Gives the orders of one claim to the groups of this site, and remembers what they have reported.
+// Threading: shard 0. The object and the claim outlive the tasks.
 
 // All groups of the catalogue but `system`, with the copies of `ap` keyspaces.
 std::vector<GroupId> data_groups(const catalogue::Catalogue& catalogue);
@@ -45,5 +48,12 @@ private:
     std::map<GroupId, Instant> left_out_until_;
     bool is_taken_over_ = false;
 };
+
+// Applies the recorded moment in all groups, and adopts its keyspaces.
+// It needs nothing of the primary, and goes on wherever an earlier attempt has ended.
+// Threading: shard 0.
+
+// `groups` outlives the task. Errors: those of Groups::give() and Claim::store().
+port::Task<Result<>> finish_moment(Groups& groups);
 
 }  // namespace asterias::standby

@@ -2,9 +2,9 @@
 
 #include "base/backoff.h"
 #include "core/standby/keyspaces.h"
-#include "core/stream/codec.h"
-#include "service/standby/finish.h"
+#include "core/stream/types.h"
 #include "service/standby/follower.h"
+#include "service/standby/groups.h"
 #include "service/stream/system_keys.h"
 
 namespace asterias::standby {

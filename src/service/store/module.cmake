@@ -1,1 +1,1 @@
-module(COLD DEPS base wire port core/catalogue core/trust service/cluster)
+module(COLD DEPS base wire port core/catalogue core/trust service/cluster service/node/shard)

@@ -2,7 +2,7 @@
 
 #include "service/node/shard/link_calls.h"
 #include "service/node/shard/node_shard.h"
-#include "service/replica/modes/position.h"
+#include "service/replica/modes/near_reader.h"
 
 namespace asterias::stream {
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "core/stream/codec.h"
+#include "core/stream/types.h"
 #include "service/cluster/access.h"
 
 namespace asterias::stream {

@@ -6,7 +6,7 @@
 #include "core/stream/readers.h"
 #include "service/cluster/home_shard.h"
 #include "service/node/shard/shard_stream.h"
-#include "service/replica/stream/pause.h"
+#include "service/replica/leader/stream_pause.h"
 #include "service/stream/limits.def"
 
 namespace asterias::stream {

@@ -1,9 +1,8 @@
-#include "service/stream/slices.h"
-
 #include <gtest/gtest.h>
 
 #include "engine/mem/mem.h"
 #include "service/replica/apply/state.h"
+#include "service/stream/replica_reader.h"
 
 namespace asterias::stream {
 namespace {

@@ -60,7 +60,7 @@ private:
     port::Task<Verdict> decide(kv::Reply reply, bool takes_effect,
                                std::vector<kv::Published> published);
     port::Task<Verdict> offer(across::Remote::Result result, int64_t now_ms);
-    // These functions lock the keys that the script uses. script_locks.cc defines them.
+    // These functions lock the keys that the script uses. script_attempt.cc defines them.
     bool holds(GroupId group) const { return std::ranges::count(asked_, group) > 0; }
     Failure refusal_for(GroupId group) const;
     bool note_claims(across::Claims& claims);
@@ -70,7 +70,7 @@ private:
     port::Task<Failure> lock(std::vector<Part> parts, bool may_wait);
     port::Task<std::vector<execute::Outcome>> ask_to_lock(std::span<const Part> parts, bool waits);
     port::Task<Failure> unlock(std::vector<GroupId> groups);
-    // script_calls.cc
+    // script_attempt.cc
     port::Task<Failure> answer_calls(across::RemoteScript& script);
     port::Task<Failure> look_up(std::span<const execute::PlacedCall> calls);
     Failure place(std::span<execute::PlacedCall> calls);

@@ -1,26 +1,235 @@
 // asterias agent: puts the parts of an agent on one event loop.
+#include <atomic>
 #include <csignal>
+#include <fcntl.h>
 #include <filesystem>
+#include <map>
+#include <spawn.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include "base/text.h"
+#include "client/agent/link.h"
 #include "client/console/json_output.h"
 #include "client/console/log_sink.h"
 #include "client/console/version.h"
 #include "port/co_try.h"
 #include "port/disk.h"
 #include "proto/dns/message.h"
-#include "proto/s3/digest.h"
+#include "proto/resp/parser.h"
+#include "proto/s3/payload.h"
 #include "runtime/agent/shared_keys.h"
 #include "runtime/agent/sockets.h"
 #include "runtime/epoll/shard.h"
+#include "runtime/epoll/system.h"
+#include "runtime/epoll/workers.h"
+#include "service/agent/agent.h"
 #include "service/agent/overlay.h"
+#include "service/agent/part.h"
 #include "service/sharing/files.h"
-#include "tool/agent/control.h"
-#include "tool/agent/handler.h"
-#include "tool/agent/machine.h"
+#include "tool/agent/limits.def"
+#include "tool/agent/options.h"
 #include "tool/uplink/courier.h"
 #include "tool/uplink/name_cache.h"
 #include "tool/uplink/reporter.h"
+
+namespace asterias::agent {
+
+// The agent's Unix socket. It speaks RESP, so any Redis client can use it. A reply is a document of
+// JSON, and a connection runs one command at a time. Threading: one shard.
+class Control {
+public:
+    // `agent` outlives this.
+    explicit Control(Agent& agent) : agent_(agent) {}
+    Result<void> listen();
+    void close();
+
+private:
+    class Session;
+
+    Agent& agent_;
+    std::unique_ptr<port::Listener> listener_;
+    std::map<Session*, std::shared_ptr<Session>> sessions_;
+};
+
+// Runs a command of the user for each event, one at a time and in order. What came from the network
+// reaches the command as environment and input, never as words of the shell.
+// Threading: one owner; the command is awaited on a thread of its own.
+class Handler {
+public:
+    // With an empty `command`, nothing is run.
+    Handler(std::string command, Log log);
+    // Kills the command that is running.
+    ~Handler() { is_ending_ = true; }
+
+    // `variables` are NAME=VALUE. Requires: `input` fits into a pipe.
+    void run(Words variables, std::string input);
+
+private:
+    Result<void> execute(Words variables, const std::string& input);
+
+    const std::string command_;
+    const Log log_;
+    std::atomic<size_t> waiting_ = 0;
+    std::atomic<bool> is_ending_ = false;
+    std::optional<runtime::Workers> thread_;
+};
+
+namespace {
+
+// Starts the command in its own process group, with its output going to the agent's log.
+Result<pid_t> spawn_shell(std::string command, Words variables, int input) {
+    std::vector<char*> environment;
+    for (char** each = environ; *each; ++each)
+        if (!std::string_view(*each).starts_with("ASTERIAS_PASSWORD="))
+            environment.push_back(*each);
+    for (std::string& each : variables)
+        environment.push_back(each.data());
+    environment.push_back(nullptr);
+    char shell[] = "/bin/sh", option[] = "-c";
+    char* const words[] = {shell, option, command.data(), nullptr};
+
+    posix_spawn_file_actions_t files;
+    ::posix_spawn_file_actions_init(&files);
+    ::posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
+    ::posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
+    ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    posix_spawnattr_t how;
+    ::posix_spawnattr_init(&how);
+    sigset_t signals;
+    ::sigemptyset(&signals);
+    ::posix_spawnattr_setsigmask(&how, &signals);
+    ::sigfillset(&signals);
+    ::posix_spawnattr_setsigdefault(&how, &signals);
+    ::posix_spawnattr_setflags(
+        &how, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
+    pid_t child = 0;
+    const int error = ::posix_spawn(&child, shell, &files, &how, words, environment.data());
+    ::posix_spawnattr_destroy(&how);
+    ::posix_spawn_file_actions_destroy(&files);
+    if (error != 0) return runtime::errno_fail(error, "start /bin/sh");
+    return child;
+}
+
+}  // namespace
+
+class Control::Session final : public port::ConnectionHandler,
+                               public std::enable_shared_from_this<Session> {
+public:
+    Session(Control& owner, std::unique_ptr<port::Connection> socket)
+        : owner_(owner), socket_(std::move(socket)) {
+        socket_->start(*this);
+    }
+    void refuse(const std::string& error) {
+        socket_->out().append("-" + without_controls(error) + "\r\n");
+        end();
+    }
+
+private:
+    port::Consumed on_data(const Bytes& available) override {
+        size_t at = 0;
+        const resp::Outcome outcome = parser_.next(available, at);
+        if (const auto* more = std::get_if<resp::NeedMore>(&outcome)) return {at, more->wanted};
+        const auto* request = std::get_if<resp::Request>(&outcome);
+        if (!request) {
+            refuse("ERR the request is no RESP, or above 17 MiB (agent-request-bytes-max)");
+            return {};
+        }
+        Words words;
+        for (const Bytes& word : *request)
+            words.push_back(word.str());
+        socket_->pause_reading(true);
+        is_busy_ = true;
+        port::Shard& shard = owner_.agent_.shard();
+        owner_.agent_.run(std::move(words), [&shard, weak = weak_from_this()](auto result) {
+            shard.post([weak, reply = std::move(result)] {
+                if (const auto self = weak.lock()) self->answer(reply);
+            });
+        });
+        return {at, 0};
+    }
+
+    void answer(const Result<std::string>& reply) {
+        socket_->out().append(reply ? "$" + std::to_string(reply->size()) + "\r\n" + *reply
+                                    : "-" + std::string(app::error_word(reply.error().code)) + " " +
+                                          without_controls(reply.error().context));
+        socket_->out().append("\r\n");
+        is_busy_ = false;
+        if (socket_->unsent() <= port::kHighOutputMark) return on_drained();
+        socket_->drain_to(port::kLowOutputMark);
+    }
+    void on_drained() override { socket_->pause_reading(is_busy_); }
+    void on_end_of_stream() override { end(); }
+    void on_closed(const Error&) override { owner_.sessions_.erase(this); }
+    void end() {
+        socket_->close_after_flush();
+        owner_.sessions_.erase(this);
+    }
+
+    Control& owner_;
+    const std::unique_ptr<port::Connection> socket_;
+    resp::Parser parser_{{.arguments_max = 1024,
+                          .bulk_bytes_max = kLocalRequestBytesMax,
+                          .request_bytes_max = kLocalRequestBytesMax}};
+    bool is_busy_ = false;
+};
+
+Result<void> Control::listen() {
+    listener_ = TRY(runtime::listen_locally(
+        agent_.shard(), agent_.directory(), app::kAgentSocket, [this](auto socket) {
+            const auto session = std::make_shared<Session>(*this, std::move(socket));
+            sessions_.emplace(session.get(), session);
+            if (sessions_.size() > kLocalClientsMax)
+                session->refuse("REFUSED the agent has 512 clients (agent-clients-max)");
+        }));
+    return {};
+}
+
+void Control::close() {
+    listener_.reset();
+    sessions_.clear();
+}
+
+Handler::Handler(std::string command, Log log) : command_(std::move(command)), log_(log) {
+    if (!command_.empty()) thread_.emplace("ast-handler", 1);
+}
+
+void Handler::run(Words variables, std::string input) {
+    if (!thread_) return;
+    if (waiting_ >= kHandlersWaitingMax)
+        return log_.warn("the handler is too slow, and misses " + variables.front() +
+                         " (agent-handler-queue-max)");
+    ++waiting_;
+    thread_->push([this, variables = std::move(variables), input = std::move(input)] {
+        if (const auto done = execute(variables, input); !done)
+            log_.warn("the handler of " + variables.front() +
+                      " has failed: " + done.error().context);
+        --waiting_;
+    });
+}
+
+Result<void> Handler::execute(Words variables, const std::string& input) {
+    int ends[2];
+    if (::pipe2(ends, O_CLOEXEC) != 0) return runtime::errno_fail(errno, "make a pipe");
+    const runtime::Fd reading(ends[0]);
+    if (::write(runtime::Fd(ends[1]).get(), input.data(), input.size()) < 0)
+        return runtime::errno_fail(errno, "write to a pipe");
+    const pid_t child = TRY(spawn_shell(command_, std::move(variables), reading.get()));
+    const Instant deadline = runtime::monotonic_now() + seconds(kHandlerSecondsMax);
+    int status = 0;
+    for (int pause_ms = 1; ::waitpid(child, &status, WNOHANG) == 0; pause_ms += pause_ms < 50) {
+        if (is_ending_ || runtime::monotonic_now() > deadline) ::kill(-child, SIGKILL);
+        std::this_thread::sleep_for(milliseconds(pause_ms));
+    }
+    if (status == 0) return {};
+    if (runtime::monotonic_now() > deadline)
+        return fail(Errc::Timeout, "it was killed after 10 minutes (agent-handler-seconds-max)");
+    return fail(Errc::Io, WIFEXITED(status) ? "exit code " + std::to_string(WEXITSTATUS(status))
+                                            : "signal " + std::to_string(WTERMSIG(status)));
+}
+
+}  // namespace asterias::agent
 
 // Null in a build without jemalloc.
 extern "C" [[gnu::weak]] int mallctl(const char*, void*, size_t*, void*, size_t);

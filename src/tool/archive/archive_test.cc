@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tool/archive/chunker.h"
+#include "tool/archive/manifest.h"
 #include "tool/archive/seal.h"
 
 namespace asterias::archive {

@@ -3,11 +3,16 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "base/hash.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
 namespace asterias::archive {
 namespace {
+
+// A chunk has kLeast + kUsualMore bytes on average.
+constexpr size_t kLeast = 64 * 1024, kUsualMore = 448 * 1024, kMost = 2 * 1024 * 1024;
+
 // The lowest one that can hold the manifest is written, so that earlier versions read it.
 constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3, kModesFormat = 4,
                   kLateFilesFormat = 5, kEraFormat = 6, kIncompleteSqlFormat = 7,
@@ -66,7 +71,26 @@ uint8_t format_of(const Manifest& manifest) {
     if (std::ranges::any_of(manifest.keyspaces, is_divided)) return kPartitionsFormat;
     return sum(manifest.keyspaces, &Keyspace::history_ms) > 0 ? kHistoryFormat : kFormat;
 }
+
 }  // namespace
+
+bool Chunker::add(const kv::Item& item) {
+    const size_t before = content_.size();
+    kv::encode(content_, item);
+    ++items_;
+    uint64_t hash = stable_hash(item.key.view());
+    if (item.space == kv::Space::Data)
+        key_hash_ = hash;
+    else if (item.space != kv::Space::Requests)
+        hash += key_hash_;
+    const size_t size = content_.size();
+    return size >= kMost || (size >= kLeast && hash % kUsualMore < size - before);
+}
+
+Bytes Chunker::take() {
+    items_ = 0;
+    return content_.take();
+}
 
 std::string Chunk::stem() const {
     const std::string hex = to_hex({reinterpret_cast<const char*>(digest.data()), digest.size()});

@@ -1,4 +1,5 @@
-// tool/archive/manifest.h: what one backup consists of. Threading: values.
+// tool/archive/manifest.h: what one backup consists of, and how the items of a keyspace are cut
+// into its chunks.
 #pragma once
 
 #include <array>
@@ -8,9 +9,28 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "core/store/items.h"
 #include "core/trust/identity.h"
 
 namespace asterias::archive {
+
+// Cuts the items of a keyspace into chunks. Whether a chunk ends behind an item depends on the hash
+// of its key, and not on its position. So a change of the data alters the chunk that it falls into,
+// and seldom the next one. Threading: values.
+class Chunker {
+public:
+    // True if the chunk ends here; the caller then takes it.
+    bool add(const kv::Item& item);
+    uint64_t items() const { return items_; }
+    Bytes take();
+
+private:
+    wire::Writer content_;
+    uint64_t items_ = 0;
+    uint64_t key_hash_ = 0;  // of the key that elements belong to
+};
+
+// What one backup consists of. Threading: values.
 
 using Digest = std::array<uint8_t, 32>;
 

@@ -3,7 +3,7 @@
 #include <random>
 #include <thread>
 
-#include "core/catalogue/ring_load.h"
+#include "core/catalogue/restore.h"
 
 namespace asterias::app {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "core/catalogue/catalogue.h"
 #include "tool/backup/backup_cluster.h"
-#include "wire/admin/identity.h"
+#include "wire/admin/security.h"
 
 namespace asterias::app {
 

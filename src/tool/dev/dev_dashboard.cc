@@ -2,14 +2,34 @@
 
 #include <cstdio>
 #include <numeric>
+#include <vector>
 
 #include "client/console/manual.h"
 #include "edge/dashboard/files.h"
-#include "tool/dev/dev_forward.h"
+#include "edge/http/route.h"
+#include "edge/shared/http_client.h"
+#include "port/net.h"
+#include "port/shard.h"
 #include "wire/json/writer.h"
 
 namespace asterias::app {
+
+// `asterias dev` passes a request of its dashboard on to one of its nodes.
+struct Forwarded {
+    std::string method, target;
+    Bytes body;
+    Duration timeout;
+    std::string authorization{};  // the value of that header, or empty
+};
+
+// Asks the first of `nodes` that accepts a connection, for an answer in JSON. The request is sent
+// once at most: 503 says that it was not, 504 that no answer came. `shard` outlives the task.
+port::Task<edge_http::Response> forward_to(port::Shard& shard, std::vector<port::Address> nodes,
+                                           Forwarded request);
+
 namespace {
+
+constexpr size_t kForwardedBytesMost = size_t{1} << 30;
 
 using edge_http::Request;
 using edge_http::Rule;
@@ -34,6 +54,34 @@ json::Object checker_json(const Checker::Figures& f) {
 }
 
 }  // namespace
+
+// libcurl is not used, because it would block the shard.
+port::Task<edge_http::Response> forward_to(port::Shard& shard, std::vector<port::Address> nodes,
+                                           Forwarded request) {
+    for (const auto& node : nodes) {
+        auto connection = co_await shard.net().connect(node, "", seconds(1));
+        if (!connection) continue;
+        edge::HttpClient::Request sent{
+            .method = request.method,
+            .target = request.target,
+            .headers = {{"Host", node.describe()}, {"Connection", "close"}},
+            .body = request.body,
+            .limits = {.total_bytes = kForwardedBytesMost},
+            .timeout = request.timeout};
+        if (!request.authorization.empty())
+            sent.headers.emplace_back("Authorization", request.authorization);
+        edge::HttpClient client(shard, std::move(*connection));
+        const http::Response answer = co_await client.send(std::move(sent));
+        if (answer.failure)
+            co_return edge_http::problem(
+                504, "the node at " + node.describe() +
+                         " did not answer. A change may or may not take effect");
+        auto response = edge_http::json_response(answer.body.str(), answer.status);
+        if (response.code >= 400) response.type = edge_http::kProblem;
+        co_return response;
+    }
+    co_return edge_http::problem(503, "nothing was done: no node is running. Restart one");
+}
 
 DevDashboard::DevDashboard(port::Shard& shard, LocalCluster& cluster, edge_http::Door& door)
     : shard_(shard),

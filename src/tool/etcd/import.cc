@@ -9,7 +9,7 @@
 #include "proto/http/url.h"
 #include "tool/etcd/follower.h"
 #include "tool/etcd/merger.h"
-#include "tool/etcd/scan.h"
+#include "tool/etcd/port.h"
 #include "tool/transfer/stop_signal.h"
 #include "tool/transfer/transfer_link.h"
 #include "wire/json/json.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "client/console/text.h"
-#include "tool/etcd/scan.h"
+#include "tool/etcd/port.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app::from_etcd {

@@ -3,8 +3,80 @@
 // those of RecordSource and Link. Threading: one thread.
 #pragma once
 
-#include "tool/fetch/records.h"
+#include "service/restore/replayer.h"
+#include "tool/backup/backup_directory.h"
+#include "tool/restore/options.h"
 #include "tool/transfer/transfer_link.h"
+#include "wire/members.h"
+
+namespace asterias::app::fetch {
+
+// The records of facets at a backup or a moment, under their own keys.
+// Errors: those of the store and the engine; Corrupt. Threading: one thread.
+template <typename T>
+Result<T> decoded(const Bytes& bytes) {
+    std::optional<T> value = members::decode<T>(bytes);
+    if (!value) return fail(Errc::Corrupt, "a record of the backup is malformed");
+    return std::move(*value);
+}
+
+// The collection of one keyspace. It is valid until the next RecordSource::load().
+class Records {
+public:
+    // An empty `prefix` stands for a keyspace without records.
+    Records(port::EngineSnapshot& view, const Bytes& prefix) : view_(view), prefix_(prefix.str()) {}
+
+    Result<std::optional<Bytes>> get(const std::string& key) const {
+        if (prefix_.empty()) return std::nullopt;
+        return view_.get(prefix_ + key);
+    }
+    template <typename T>
+    Result<std::optional<T>> get_as(const std::string& key) const {
+        const std::optional<Bytes> stored = TRY(get(key));
+        if (!stored) return std::nullopt;
+        return TRY(decoded<T>(*stored));
+    }
+    // Like get_as(), for a record that another one refers to.
+    template <typename T>
+    Result<T> need(const std::string& key) const {
+        std::optional<T> value = TRY(get_as<T>(key));
+        if (!value) return fail(Errc::Corrupt, "the backup lacks a record");
+        return std::move(*value);
+    }
+    // Calls `visit` with the key and the value of each record whose key begins with `begin`.
+    template <typename T>
+    Result<> for_each(const std::string& begin, const auto& visit) const {
+        if (prefix_.empty()) return {};
+        const auto decode = [&](const Bytes& key, const Bytes& value) -> Result<> {
+            T record = TRY(decoded<T>(value));
+            return visit(key.view().substr(prefix_.size()), std::move(record));
+        };
+        return restore::for_each_record(view_, Bytes::copy(prefix_ + begin), decode);
+    }
+
+private:
+    port::EngineSnapshot& view_;
+    const std::string prefix_;
+};
+
+class RecordSource {
+public:
+    virtual ~RecordSource() = default;
+
+    // Replaces the records by the selected ones. The other functions require a call of this one.
+    virtual Result<> load(const restore::Selection& selection) = 0;
+    // Errors: also Conflict, if the source lacks the keyspace although the cluster had it.
+    virtual Result<Records> records_of(kv::Facet facet) = 0;
+    virtual std::string id() const = 0;
+    virtual std::string title() const = 0;  // as in ItemSource
+    virtual std::vector<std::string> notes() const = 0;
+};
+
+// Opens the backup or the moment that the options name.
+Result<std::unique_ptr<RecordSource>> open_records(const RestoreOptions& options,
+                                                   const Caller& caller);
+
+}  // namespace asterias::app::fetch
 
 namespace asterias::app {
 
@@ -36,4 +108,5 @@ Result<FetchOutcome> fetch_topic(const Job& job);
 std::unexpected<Error> not_saved(const Job& job, std::string_view kind);
 
 }  // namespace fetch
+
 }  // namespace asterias::app

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "client/console/text.h"
 #include "core/catalogue/units.h"
-#include "facet/chunk/inventory.h"
+#include "facet/chunk/calls.h"
 #include "facet/file/envelope.h"
 #include "facet/file/records.h"
 #include "facet/file/settings.h"

@@ -6,8 +6,8 @@
 #include "facet/consumer/records.h"
 #include "facet/topic/records.h"
 #include "tool/fetch/fetch.h"
+#include "tool/kafka/copier.h"
 #include "tool/kafka/target.h"
-#include "tool/kafka/writer.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/errors/kinds.h"
 

@@ -3,11 +3,39 @@
 // Errors: those of Source and Link. Threading: one thread.
 #pragma once
 
-#include "tool/follow/shards.h"
-#include "tool/transfer/transfer_ledger.h"
+#include <string>
+
+#include "tool/follow/source.h"
 #include "tool/transfer/transfer_link.h"
+#include "tool/transfer/transfer_report.h"
+#include "wire/rdb/format.h"
 
 namespace asterias::app::follow {
+
+// A checksum of a value that is the same in Redis and in the cluster.
+//
+// It does not depend on the encoding, or on the order of fields and members. It leaves out what a
+// copy need not keep: the cached count of a HyperLogLog, the spelling of a JSON document, and a
+// stream's times, counters and consumers without pending entries. Threading: one owner.
+class Digest {
+public:
+    // Hash fields that have expired at `now_ms` are left out.
+    Digest(rdb::Type type, int64_t now_ms) : type_(type), now_ms_(now_ms) {}
+
+    void add(const rdb::Element& element);
+    uint64_t sum() const { return sum_; }
+    bool is_empty() const { return count_ == 0; }
+
+private:
+    void add_stream_part(const rdb::Element& element);
+    void add_item(std::string_view name, std::string_view value,
+                  std::initializer_list<uint64_t> numbers = {});
+
+    const rdb::Type type_;
+    const int64_t now_ms_;
+    uint64_t sum_ = 0, count_ = 0;
+    std::string group_, consumer_;  // of a stream: the last ones that were added
+};
 
 // Prints the result. Returns kDone, or kCheckFailed if the two sides differ.
 Result<int> compare(Shards& shards, Link& link, const Caller& caller);

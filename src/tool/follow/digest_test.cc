@@ -1,8 +1,7 @@
-#include "tool/follow/digest.h"
-
 #include <gtest/gtest.h>
 
 #include "facet/hyperloglog/sketch.h"
+#include "tool/follow/compare.h"
 
 namespace asterias::app::follow {
 namespace {

@@ -2,7 +2,7 @@
 #include <cstdlib>
 #include <ranges>
 
-#include "tool/follow/shards.h"
+#include "tool/follow/source.h"
 #include "tool/follow/steps.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {

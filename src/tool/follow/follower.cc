@@ -2,7 +2,7 @@
 
 #include "client/console/text.h"
 #include "client/endpoints.h"
-#include "tool/follow/snapshot.h"
+#include "tool/follow/relay.h"
 #include "tool/follow/source_dump.h"
 #include "tool/rdb/import.h"
 

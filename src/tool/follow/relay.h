@@ -1,6 +1,5 @@
-// tool/follow/relay.h: passes the writes of one connection to Redis on to the cluster, in rounds. A
-// round takes what has arrived, and ends between two transactions of Redis unless one is too large.
-// Errors: those of Replication and Target. Threading: one thread.
+// tool/follow/relay.h: passes what one connection to Redis delivers on to the cluster: first an RDB
+// file, and then the writes in rounds.
 #pragma once
 
 #include <set>
@@ -9,9 +8,27 @@
 #include "tool/follow/source_dump.h"
 #include "tool/follow/target.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/rdb/file.h"
 
 namespace asterias::app::follow {
 
+// An RDB file on its way into a Target. Unlike the import of a file, it leaves nothing out: later
+// writes would build on a key that is missing.
+// Errors: those of Target; Conflict for a key that the cluster cannot take. Threading: one thread.
+
+// Receives a key, and how many bytes of the file were read. Its error ends the reading.
+using KeyVisitor = std::function<Result<>(const KeyName&, uint64_t)>;
+
+// Reads all of the file, and writes nothing. Errors: also Corrupt.
+Result<rdb::FileReader::Rest> check_snapshot(const TransferFile& file, const Link& link,
+                                             const KeyVisitor& checked);
+
+// Writes the keys that have not expired, over those that exist.
+Result<> load_snapshot(const TransferFile& file, Target& target, const KeyVisitor& loaded);
+
+// Passes the writes of one connection to Redis on to the cluster, in rounds. A round takes what has
+// arrived, and ends between two transactions of Redis unless one is too large.
+// Errors: those of Replication and Target. Threading: one thread.
 struct RelayCounts {
     uint64_t writes = 0;        // commands of Redis
     uint64_t copied_again = 0;  // keys that were in doubt

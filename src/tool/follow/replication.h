@@ -12,9 +12,9 @@
 #include <mutex>
 #include <thread>
 
-#include "proto/psync/write_stream.h"
-#include "tool/follow/mark.h"
+#include "proto/psync/replication.h"
 #include "tool/follow/source.h"
+#include "tool/follow/steps.h"
 #include "tool/transfer/transfer_file.h"
 
 namespace asterias::app::follow {

@@ -5,7 +5,7 @@
 #include "client/console/text.h"
 #include "client/endpoints.h"
 #include "core/store/slot.h"
-#include "proto/psync/handshake.h"
+#include "proto/psync/replication.h"
 #include "tool/rdb/import.h"
 #include "tool/transfer/transfer_link.h"
 #include "tool/transfer/transfer_report.h"

@@ -6,7 +6,7 @@
 #include <span>
 
 #include "tool/follow/source.h"
-#include "tool/rdb/export_names.h"
+#include "tool/rdb/export.h"
 
 namespace asterias::app::follow {
 

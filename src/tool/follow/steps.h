@@ -1,14 +1,54 @@
-// tool/follow/steps.h: what the cluster has to do for a command of the stream of Redis. The steps
-// of a command depend only on the command and the layout, so a later run numbers them alike.
-// Threading: pure functions and values.
+// tool/follow/steps.h: what the cluster has to do for a command of the stream of Redis, and the
+// mark that records how far a keyspace has come.
 #pragma once
 
-#include "proto/psync/write_stream.h"
-#include "tool/follow/mark.h"
-#include "tool/rdb/export_names.h"
+#include <compare>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "proto/psync/replication.h"
+#include "tool/rdb/export.h"
 #include "tool/transfer/transfer_link.h"
 
 namespace asterias::app::follow {
+
+// How far a keyspace has followed Redis, as the keyspace itself stores it.
+// Threading: values.
+
+// A place between two commands of the stream of Redis, from which it can be read again.
+struct Bookmark {
+    std::string history{};  // the replication ID, or empty while the cluster has no whole copy
+    uint64_t offset = 0;
+    uint64_t database = 0;  // that the stream has selected there
+    bool operator==(const Bookmark&) const = default;
+};
+
+// Of a step in the stream. A command may become several steps.
+struct Position {
+    uint64_t offset = 0;  // of the end of its command
+    uint64_t part = 0;
+    auto operator<=>(const Position&) const = default;
+};
+
+struct Mark {
+    // These two differ in each transaction that any importer sends.
+    uint64_t run = 0, serial = 0;
+    Position done{};  // the last step that this keyspace has taken
+    // The rest counts only in the keyspace `default`.
+    Bookmark resume{};     // all keyspaces have taken all steps before it
+    uint64_t layout = 0;   // a checksum of the names of the keyspaces
+    std::string source{};  // the address of Redis
+    bool operator==(const Mark&) const = default;
+
+    // One line. Requires: `source` is not empty.
+    std::string text() const;
+    static std::optional<Mark> parse(const std::string& text);
+};
+
+// What the cluster has to do for a command of the stream of Redis. The steps of a command depend
+// only on the command and the layout, so a later run numbers them alike.
+// Threading: pure functions and values.
 
 // The number of the key's keyspace: 0 for `default`, or 1 more than its index in
 // Link::Cluster::keyspaces.

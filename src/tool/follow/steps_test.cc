@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "tool/follow/doubts.h"
+#include "tool/follow/lane.h"
 #include "tool/follow/source.h"
 
 namespace asterias::app::follow {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "tool/follow/lane.h"
-#include "tool/follow/shards.h"
+#include "tool/follow/source.h"
 
 namespace asterias::app::follow {
 

@@ -5,8 +5,8 @@
 #include "base/hash.h"
 #include "client/console/text.h"
 #include "facet/topic_commands/limits.def"
-#include "tool/kafka/groups.h"
 #include "tool/kafka/limits.def"
+#include "tool/kafka/target.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app::from_kafka {

@@ -2,9 +2,9 @@
 
 #include "facet/topic_commands/requests.h"
 #include "tool/kafka/compare.h"
+#include "tool/kafka/copier.h"
 #include "tool/kafka/login.h"
-#include "tool/kafka/scram.h"
-#include "tool/kafka/writer.h"
+#include "tool/kafka/tunnel.h"
 
 namespace asterias::app::from_kafka::import_test {
 

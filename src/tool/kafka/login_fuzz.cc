@@ -1,6 +1,6 @@
 // The bytes are a properties file, or the challenge of a login with SCRAM.
 #include "tool/kafka/login.h"
-#include "tool/kafka/scram.h"
+#include "tool/kafka/tunnel.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias::app::from_kafka;

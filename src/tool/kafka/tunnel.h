@@ -8,12 +8,31 @@
 #include <future>
 #include <list>
 #include <mutex>
+#include <string>
+#include <string_view>
 
+#include "base/result.h"
 #include "client/client.h"
 #include "tool/kafka/login.h"
-#include "tool/kafka/scram.h"
 
 namespace asterias::app::from_kafka {
+
+// The client's side of a login with SCRAM (RFC 5802), without channel binding.
+// Like Kafka, it applies no SASLprep. Threading: a value.
+struct ScramClient {
+    std::string mechanism;  // SCRAM-SHA-256 or SCRAM-SHA-512
+    std::string user, password;
+    std::string nonce{};  // new for each login
+
+    std::string first_message() const;
+
+    struct Answer {
+        std::string message;
+        std::string acceptance;  // the last message of a server that knows the password
+    };
+    // Errors: Conflict.
+    Result<Answer> answer(std::string_view challenge) const;
+};
 
 // With this property, a client uses a Tunnel. librdkafka does not receive it.
 inline constexpr const char* kTunnelProperty = "asterias.tunnel";

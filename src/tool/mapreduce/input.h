@@ -8,7 +8,6 @@
 
 #include "tool/mapreduce/job.h"
 #include "tool/mapreduce/lines.h"
-#include "tool/mapreduce/state.h"
 
 namespace asterias::mapreduce {
 
@@ -35,7 +34,7 @@ Result<> check_for_spark(const Job& job, const app::RedisDoors& doors);
 
 // Several splits that take turns at one source, for an input that cannot be divided beforehand.
 std::vector<Split> shared_splits(const std::string& origin, Source lines, size_t count);
-// These two are in records.cc. A key or a record is the line KEY<TAB>VALUE.
+// These two are in input.cc. A key or a record is the line KEY<TAB>VALUE.
 Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const InputContext& context);
 Result<std::vector<Split>> topic_splits(const Location& topic, const InputContext& context);
 

@@ -7,7 +7,6 @@
 
 #include "tool/mapreduce/job.h"
 #include "tool/mapreduce/lines.h"
-#include "tool/mapreduce/state.h"
 
 namespace asterias::mapreduce {
 

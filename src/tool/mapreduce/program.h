@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "tool/mapreduce/job.h"
 #include "tool/mapreduce/lines.h"
-#include "tool/mapreduce/state.h"
 
 namespace asterias::mapreduce {
 

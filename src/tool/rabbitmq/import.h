@@ -2,7 +2,12 @@
 // asterias import amqp://HOST, which moves the messages of a running RabbitMQ.
 #pragma once
 
+#include <map>
+
+#include "facet/definitions/definitions.h"
 #include "tool/transfer/transfer.h"
+#include "tool/transfer/transfer_link.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 
@@ -31,3 +36,27 @@ int run_import_from_rabbitmq(const TransferOptions& options, const RabbitOptions
                              const AccessOptions& source, bool follows);
 
 }  // namespace asterias::app
+
+namespace asterias::app::from_rabbitmq {
+
+// Creates definitions in the cluster. Threading: one thread.
+struct Tally {
+    std::map<std::string, uint64_t> created{};  // by kind
+    uint64_t existing = 0;
+
+    json::Object fields() const;
+    // "Created 1 vhost, 0 exchanges, 2 queues, 2 bindings."
+    std::string sentence() const;
+};
+
+// Sends the entries that have a command. If the cluster refuses an entry, the entry gets a reason.
+// Errors: those of the link.
+Result<> create_entries(Link& link, std::vector<definitions::Entry>& entries, Tally& tally);
+
+// "queue 'jobs' in vhost 'shop': REASON", and the same as an object.
+std::string line_about(const std::string& kind, const std::string& vhost, const std::string& name,
+                       const std::string& reason);
+json::Object object_about(const std::string& kind, const std::string& vhost,
+                          const std::string& name, const std::string& reason);
+
+}  // namespace asterias::app::from_rabbitmq

@@ -13,7 +13,6 @@
 #include <span>
 
 #include "tool/rabbitmq/connection.h"
-#include "tool/rabbitmq/job.h"
 #include "tool/rabbitmq/topology.h"
 #include "tool/transfer/transfer_link.h"
 

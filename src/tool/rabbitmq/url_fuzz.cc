@@ -1,5 +1,5 @@
 // The bytes are a URL.
-#include "tool/rabbitmq/url.h"
+#include "tool/rabbitmq/topology.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     std::ignore =

@@ -1,11 +1,12 @@
 // asterias export: lists the names of all keys, appends their values to FILE.partial in the order
 // of the names, and renames that file when it is complete.
+#include "tool/rdb/export.h"
+
 #include <filesystem>
 
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
-#include "tool/rdb/export_names.h"
 #include "tool/rdb/transfer_fetch.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/errors/kinds.h"
@@ -317,6 +318,35 @@ Result<int> export_to_file(const TransferOptions& options, const Caller& caller)
 }
 
 }  // namespace
+
+Result<> SortedNames::add(KeyName name) {
+    if (starts_.empty() || name <= last_added_) starts_.push_back(file_.size());
+    rdb::write_length(file_.tail(), name.database);
+    rdb::write_string(file_.tail(), name.key);
+    last_added_ = std::move(name);
+    return file_.spill();
+}
+
+// Reads up to the first name that is not the head of another run.
+Result<> SortedNames::advance(rdb::Input& run) {
+    while (!run.at_end()) {
+        KeyName name{run.length(), {}};
+        if (run.string(name.key) && heads_.emplace(std::move(name), &run).second) break;
+    }
+    return run.status();
+}
+
+Result<std::optional<KeyName>> SortedNames::next() {
+    for (uint64_t end = file_.size(); !starts_.empty(); starts_.pop_back()) {
+        TRY(file_.flush());
+        TRY(advance(runs_.emplace_back(file_.source(starts_.back(), end))));
+        end = starts_.back();
+    }
+    if (heads_.empty()) return std::nullopt;
+    auto first = heads_.extract(heads_.begin());
+    TRY(advance(*first.mapped()));
+    return std::move(first.key());
+}
 
 int run_export(const TransferOptions& options) {
     const Caller caller{"export", "--node", options.json};

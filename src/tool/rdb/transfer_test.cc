@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
-#include "tool/rdb/export_names.h"
-#include "tool/transfer/transfer_ledger.h"
+#include "tool/rdb/export.h"
+#include "tool/transfer/transfer_report.h"
 
 namespace asterias::app {
 namespace {

@@ -1,13 +1,18 @@
-// asterias restore: the order of its steps, and what it restores beside the keyspaces.
+// The command `asterias restore`: the checks before its first write, the order of its steps, and
+// what it restores beside the keyspaces.
 #include <cstdio>
+#include <set>
 #include <sys/mman.h>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/text.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/files/files.h"
+#include "core/catalogue/units.h"
+#include "facet/file/records.h"
 #include "facet/secrets/secrets.h"
 #include "tool/restore/identity.h"
 #include "tool/restore/moment.h"
@@ -16,6 +21,198 @@
 #include "tool/sql/revive.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/json/writer.h"
+
+namespace asterias::app::loading {
+namespace {
+
+class Inspection {
+public:
+    Inspection(RestoreJob& job, std::vector<Part>& parts) : job_(job), parts_(parts) {}
+
+    Result<> run() {
+        const auto all = TRY(cluster_.keyspaces());
+        for (const LiveKeyspace& live : all)
+            others_[live.settings.name] = live;
+        TRY(check_site());
+        uint64_t items = 0;
+        for (Part& part : parts_) {
+            TRY(job_.source.check_present(*part.saved));
+            TRY(check_target(part));
+            items += job_.source.count(*part.saved);
+        }
+        if (!is_sealed(parts_)) TRY(check_rest_of_units());
+        if (job_.is_paused()) TRY(check_pause());
+        // Reading the items may take long, so only a dry run does it for a restore that is refused.
+        if (obstacles_.empty() || job_.options.dry_run) {
+            level_ = cluster_.level();
+            Progress progress("checking", items);
+            for (Part& part : parts_)
+                TRY(check_items(part, progress));
+        }
+        if (obstacles_.empty()) return {};
+        if (obstacles_.size() == 1) return fail(Errc::Conflict, obstacles_.front());
+        return fail(Errc::Conflict,
+                    fmt::format("nothing was changed, because of {} obstacles:\n- {}",
+                                obstacles_.size(), join_text(obstacles_, "\n- ")));
+    }
+
+private:
+    // Only the first obstacle of each subject is reported.
+    void add(std::string_view subject, std::string text) {
+        if (subjects_.emplace(subject).second) obstacles_.push_back(std::move(text));
+    }
+    void add_for_unit(std::string_view keyspace, const std::unexpected<Error>& refusal) {
+        add(catalogue::unit_of(keyspace), refusal.error().context);
+    }
+
+    Result<> check_site() {
+        const std::string info = TRY(cluster_.link().demand({"INFO", "replication"})).text.str();
+        if (!info.contains("asterias_takes_writes:0")) return {};
+        return fail(Errc::Conflict,
+                    "this site takes no writes, because it is a standby or is handing over to one. "
+                    "Restore into the primary, or into a new cluster");
+    }
+
+    Result<> check_target(Part& part) {
+        if (part.saved->databases > limits_.databases)
+            add("the databases",
+                fmt::format("the backup needs nodes that run with --databases {} or more",
+                            std::ranges::max(job_.source.manifest().keyspaces, {},
+                                             &archive::Keyspace::databases)
+                                .databases));
+        const auto live = others_.extract(part.name);
+        if (!live || !live.mapped().serves()) return {};
+        part.aim_at(live.mapped());
+        for (Target& target : part.targets) {
+            target.state =
+                TRY(cluster_.step(target.group, {catalogue::RestoreStep::What::Look, part.label}));
+            if (target.state && target.state.label != part.label)
+                add("the restore " + target.state.label, taken(part, target).error().context);
+            if (target.state || is_sealed(parts_)) continue;
+            if (part.has_ring())
+                add_for_unit(part.name, not_new(part));
+            else if (TRY(cluster_.has_keys(target.group)))
+                add_for_unit(part.name, not_empty(part));
+        }
+        return {};
+    }
+
+    Result<bool> is_used(const LiveKeyspace& live) {
+        if (!live.serves()) return false;
+        if (live.settings.is_ring()) return true;
+        for (const LiveGroup& group : live.groups)
+            if (TRY(cluster_.has_keys(group))) return true;
+        return false;
+    }
+
+    Result<> check_rest_of_units() {
+        for (const auto& [name, live] : others_) {
+            const auto is_of_its_unit = [&name](const Part& part) {
+                return catalogue::unit_of(part.name) == catalogue::unit_of(name);
+            };
+            if (std::ranges::any_of(parts_, is_of_its_unit) && TRY(is_used(live)))
+                add_for_unit(name, in_use(name));
+        }
+        return {};
+    }
+
+    Result<> check_pause() {
+        const auto of_cluster = TRY(obstacles_to_pause(cluster_));
+        for (const std::string& text : of_cluster)
+            add(text, text);
+        for (const auto& [name, live] : others_) {
+            if (kv::has_flag(kv::facet_of(name), kv::FacetRow::kNotBackedUp)) continue;
+            if (!TRY(is_used(live))) continue;
+            job_.has_neighbours = true;
+            if (!job_.earlier_pause)
+                add("the pause",
+                    "--paused stops the work of the whole cluster, but its keyspace " + name +
+                        " is in use. Restore into a new cluster, which may be a single node");
+            break;
+        }
+        return {};
+    }
+
+    // Only a dry run reads the bytes of files and records, which are most of a large backup.
+    Result<> check_items(Part& part, Progress& progress) {
+        Outlook& outlook = job_.outlook;
+        outlook.begin(part.name);
+        const kv::Facet facet = kv::facet_of(part.name);
+        const auto skips = [&](uint64_t) { return !outlook.needs_more() && !job_.options.dry_run; };
+        if (skips(0)) return {};
+        Sieve sieve(part);
+        const auto take = [&](const ItemSource::Items& items) -> Result<> {
+            for (const kv::Item& item : items) {
+                const bool is_key = item.space == kv::Space::Data;
+                keys_done_ += is_key;
+                if (!sieve.passes(item)) {
+                    part.keys_left_out += is_key;
+                    continue;
+                }
+                outlook.note(item);
+                check_item(part, item);
+                if (facet == kv::Facet::Files) TRY(check_file(item));
+            }
+            progress.show(items_done_ += items.size(), keys_done_);
+            return {};
+        };
+        return job_.source.read(*part.saved, take, skips);
+    }
+
+    void check_item(const Part& part, const kv::Item& item) {
+        if (const auto fits = check_size(item, limits_); !fits)
+            add("the values", fits.error().context);
+        if (item.space != kv::Space::Data) return;
+        if (part.renamed(item).user_key().size() > kv::kKeyBytesMax)
+            add("the keys", "a key would be longer than key-bytes-max; choose a shorter name");
+        if (part.name != "default") return;
+        const auto name = catalogue::prefix_of(item.user_key());
+        if (name && others_.contains(*name) && kv::facet_of(*name) == kv::Facet::None)
+            add(*name,
+                fmt::format("the backup has keys {0}:... in default, which keyspace {0} of this "
+                            "cluster would hide. Drop it, and create it again with --move after "
+                            "the restore",
+                            *name));
+    }
+
+    Result<> check_file(const kv::Item& item) {
+        if (level_.value_or(0) >= std::to_underlying(kv::Level::Packs) || is_sealed(parts_) ||
+            item.space != kv::Space::Elements || !file::needs_packs(item.key.view(), item.value))
+            return {};
+        if (!level_) return std::unexpected(level_.error());
+        add("the files",
+            "the files of the backup use features that version 0.2 lacks, such as "
+            "versions, tags, policies or encryption. Start this version on all nodes "
+            "and run asterias upgrade finalize first, or restore into a new cluster");
+        return {};
+    }
+
+    RestoreJob& job_;
+    std::vector<Part>& parts_;
+    BackupCluster& cluster_ = job_.cluster;
+    const Link::Cluster& limits_ = cluster_.link().cluster();
+    std::map<std::string, LiveKeyspace, std::less<>> others_;  // those that are not restored
+    Result<uint64_t> level_;
+    std::set<std::string> subjects_;
+    std::vector<std::string> obstacles_;
+    uint64_t items_done_ = 0, keys_done_ = 0;
+};
+
+}  // namespace
+
+// The checks of a restore before its first write.
+
+Result<> check(RestoreJob& job, std::vector<Part>& parts) { return Inspection(job, parts).run(); }
+
+Result<> check_size(const kv::Item& item, const Link::Cluster& limits) {
+    const uint64_t largest = std::max(limits.value_bytes_max, limits.key_bytes_max);
+    const size_t bytes = item.key.size() + item.value.size();
+    if (bytes <= largest + largest / 2) return {};  // a request may be twice `largest`
+    return fail(Errc::Conflict, "the backup has a value of " + size_text(bytes) +
+                                    "; start the nodes with a larger --value-bytes-max");
+}
+
+}  // namespace asterias::app::loading
 
 namespace asterias::app {
 namespace {
@@ -146,6 +343,8 @@ Result<int> restore_parts(RestoreJob& job, std::vector<loading::Part>& parts) {
 }
 
 }  // namespace
+
+// asterias restore: the order of its steps, and what it restores beside the keyspaces.
 
 Result<int> restore_backup(const RestoreOptions& options, const Caller& caller) {
     return restore_then(options, caller, nullptr);

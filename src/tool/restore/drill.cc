@@ -1,17 +1,54 @@
 // asterias backup drill: a paused restore into a temporary node, and the checks of its result.
+#include <csignal>
 #include <cstdio>
+#include <cstring>
+#include <fcntl.h>
+#include <fstream>
+#include <netinet/in.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <thread>
+#include <unistd.h>
 
 #include <fmt/format.h>
 
+#include "base/databases.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
-#include "tool/restore/drill_node.h"
+#include "client/login.h"
+#include "tool/backup/backup_cluster.h"
 #include "tool/restore/pause.h"
+#include "tool/restore/scratch_engine.h"
 #include "tool/sql/site.h"
-#include "wire/admin/verification.h"
+#include "wire/admin/status.h"
 
 namespace asterias::app {
+
+// The temporary node of a drill. It is secured and listens on loopback, so no other user of the
+// machine can read the restored data. The node ends with this process, and its directory is
+// deleted, even if the process is killed. Threading: the main thread.
+class DrillNode {
+public:
+    // Returns when the node serves. `options.link.access` is then the login of this process, so it
+    // must outlive the node. Errors: as ScratchDirectory::make(); Io, with the end of the log.
+    static Result<std::unique_ptr<DrillNode>> start(RestoreOptions& options);
+    DrillNode(const DrillNode&) = delete;
+    ~DrillNode();
+
+    // Fails with the end of its log if the node has ended.
+    Result<> check_running();
+
+private:
+    DrillNode() = default;
+    Result<std::string> reserve_port();
+    Result<> spawn(std::vector<std::string> words);
+    std::unexpected<Error> failure(const std::string& what) const;
+
+    std::unique_ptr<ScratchDirectory> directory_;
+    std::vector<runtime::Fd> ports_;
+    pid_t pid_ = 0;
+};
+
 namespace {
 
 // The node reads all that it has stored, and looks for the chunks of each file.
@@ -97,6 +134,98 @@ Result<int> conclude_drill(RestoreJob& job) {
 }
 
 }  // namespace
+
+Result<std::unique_ptr<DrillNode>> DrillNode::start(RestoreOptions& options) {
+    std::unique_ptr<DrillNode> self(new DrillNode);
+    self->directory_ = TRY(ScratchDirectory::make());
+    const std::string data = self->directory_->path() + "/node";
+    const std::string profile = self->directory_->path() + "/profile";
+    const std::string resp = TRY(self->reserve_port());
+    const std::string http = TRY(self->reserve_port());
+    const std::string peer = TRY(self->reserve_port());
+    TRY(self->spawn({"asterias", "init", "--data", data, "--nodes", "1", "--shards", "1",
+                     "--secure", "--host", "127.0.0.1", "--http-port", http, "--peer-port", peer,
+                     "--profile", profile}));
+    if (int status = 0; ::waitpid(std::exchange(self->pid_, 0), &status, 0) < 0 || status != 0)
+        return self->failure("cannot be created");
+    // These limits take any backup. The small cache spares a machine that also runs a node.
+    TRY(self->spawn({"asterias", "serve", "--data", data, "--resp-port", resp, "--http-port", http,
+                     "--peer-port", peer, "--databases", std::to_string(kFirstApplicationDatabase),
+                     "--key-bytes-max", std::to_string(kv::kKeyBytesMax), "--cache", "128MiB"}));
+    ::unsetenv("ASTERIAS_PASSWORD");  // it would override the profile
+    options.link.access = {.nodes = "127.0.0.1:" + resp, .profile = profile};
+    choose_login(options.link.access);
+    const std::string named = TRY(nodes_to_ask(""));
+    const port::Address address = TRY(port::Address::parse(named));
+    for (const PollTimeout patience(options); !http_get(address, "/readyz", seconds(5));) {
+        TRY(self->check_running());
+        if (!patience.pause()) return self->failure("does not become ready");
+    }
+    return self;
+}
+
+DrillNode::~DrillNode() {
+    if (pid_ <= 0) return;
+    ::kill(pid_, SIGKILL);
+    ::waitpid(pid_, nullptr, 0);
+}
+
+Result<> DrillNode::check_running() {
+    if (pid_ > 0 && ::waitpid(pid_, nullptr, WNOHANG) == 0) return {};
+    pid_ = 0;
+    return failure("has ended");
+}
+
+// SO_REUSEADDR comes after the bind, so the node can listen at a port that no other process gets.
+Result<std::string> DrillNode::reserve_port() {
+    const int socket = ports_.emplace_back(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)).get();
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    auto* const general = reinterpret_cast<sockaddr*>(&address);
+    socklen_t size = sizeof address;
+    const int on = 1;
+    if (::bind(socket, general, size) != 0 || ::getsockname(socket, general, &size) != 0 ||
+        ::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0)
+        return fail(Errc::Io,
+                    std::string("no port on 127.0.0.1 can be used: ") + std::strerror(errno));
+    return std::to_string(ntohs(address.sin_port));
+}
+
+// The environment may have the settings of a real node, such as the cluster that it joins.
+Result<> DrillNode::spawn(std::vector<std::string> words) {
+    std::vector<char*> arguments, environment;
+    arguments.reserve(words.size() + 1);
+    for (std::string& word : words)
+        arguments.push_back(word.data());
+    for (char** entry = environ; *entry; ++entry)
+        if (const std::string_view text = *entry;
+            !text.starts_with("ASTERIAS_") && !text.starts_with("NOTIFY_SOCKET="))
+            environment.push_back(*entry);
+    arguments.push_back(nullptr);
+    environment.push_back(nullptr);
+    const std::string path = directory_->path() + "/log";
+    const runtime::Fd log(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+    const pid_t parent = ::getpid();
+    pid_ = log.get() < 0 ? -1 : ::fork();
+    if (pid_ < 0)
+        return fail(Errc::Io,
+                    std::string("the temporary node cannot start: ") + std::strerror(errno));
+    if (pid_ > 0) return {};
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    ::dup2(log.get(), STDOUT_FILENO);
+    ::dup2(log.get(), STDERR_FILENO);
+    if (::getppid() == parent) ::execve("/proc/self/exe", arguments.data(), environment.data());
+    ::_exit(127);
+}
+
+std::unexpected<Error> DrillNode::failure(const std::string& what) const {
+    std::ifstream log(directory_->path() + "/log");
+    std::string last;
+    for (std::string line; std::getline(log, line);)
+        if (!line.empty()) last = line;
+    return fail(Errc::Io, "the temporary node " + what + ". Its log ends with: " + last);
+}
 
 Result<int> drill_backup(RestoreOptions& options, const Caller& caller) {
     options.paused = options.is_drill = true;

@@ -9,7 +9,7 @@
 #include "core/users/section.h"
 #include "runtime/epoll/password.h"
 #include "tool/backup/identity.h"
-#include "wire/admin/trust.h"
+#include "wire/admin/security.h"
 #include "wire/json/writer.h"
 
 namespace asterias::app {

@@ -3,9 +3,19 @@
 #include <charconv>
 #include <ctime>
 
+#include <fmt/format.h>
+
 #include "base/ascii.h"
+#include "base/databases.h"
 #include "base/units/units.h"
 #include "client/console/text.h"
+#include "client/console/version.h"
+#include "core/catalogue/units.h"
+#include "core/dial/words.h"
+#include "core/restore/moment.h"
+#include "facet/secrets/secrets.h"
+#include "service/restore/items.h"
+#include "tool/backup/identity.h"
 #include "tool/sql/words.h"
 #include "tool/transfer/transfer_report.h"
 
@@ -44,6 +54,133 @@ Result<restore::Wish> wish_of(const RestoreOptions& options) {
     }
     return wish;
 }
+
+constexpr size_t kMomentBatchBytes = 1024 * 1024, kBytesOfItem = 64;
+
+// The counterpart of BackupCluster::keyspaces().
+archive::Keyspace settings_of(const catalogue::Catalogue& known, const catalogue::Keyspace& k) {
+    const catalogue::Settings& settings = k.settings;
+    const dial::Terms& terms = settings.terms;
+    archive::Keyspace saved{.name = k.name,
+                            .copies = k.copies_chosen ? k.copies : 0,
+                            .bytes_max = settings.bytes_max,
+                            .evict = settings.evict,
+                            .history_ms = settings.history_ms,
+                            .history_bytes = settings.history_bytes,
+                            .partitions = k.partitions ? known.holders_of(k.id).size() : 0,
+                            .mode = std::string(name_of(settings.mode))};
+    if (terms.usual != dial::Choice()) saved.terms["consistency"] = text_of(terms.usual);
+    if (saved.is_ring() && terms.keeps_siblings) saved.terms["conflicts"] = "siblings";
+    if (saved.is_ring() && terms.unsynced_max)
+        saved.terms["unsynced_max"] = std::to_string(terms.unsynced_max);
+    if (settings.mode == dial::Mode::Async && terms.lag_ms)
+        saved.terms["lag_max"] = std::to_string(terms.lag_ms) + "ms";
+    return saved;
+}
+
+class MomentItems final : public ItemSource {
+public:
+    explicit MomentItems(std::unique_ptr<RebuiltMoment> moment) : moment_(std::move(moment)) {}
+
+    Result<> describe(const restore::Selection& selection) {
+        const restore::Replayed& replayed = moment_->replayed();
+        const catalogue::Catalogue& known = replayed.catalogue;
+        manifest_ = {moment_->id(), to_string(replayed.timeline.cluster), version(),
+                     static_cast<uint64_t>(replayed.moment.label_ms), known.settings};
+        if (era_of(known) > manifest_.began_ms) manifest_.era = era_of(known);
+        notes_ = replayed.notes;
+        TRY(read_identity());
+        secrets::Gaps gaps;
+        for (const catalogue::Keyspace* keyspace : restore::keyspaces_of(known)) {
+            const bool is_selected = selection.has(keyspace->name);
+            if (is_selected && TRY(was_being_restored(moment_->view(), replayed, *keyspace))) {
+                manifest_.left_out.push_back(keyspace->name);
+                continue;
+            }
+            manifest_.keyspaces.push_back(settings_of(known, *keyspace));
+            if (is_selected) TRY(measure(*keyspace, manifest_.keyspaces.back(), gaps));
+        }
+        manifest_.without_secrets = gaps.names();
+        return {};
+    }
+
+    const archive::Manifest& manifest() const override { return manifest_; }
+    std::string title() const override { return moment_->title(); }
+    std::string chosen_by() const override { return "moment with --to"; }
+    std::vector<std::string> notes() const override { return notes_; }
+    std::vector<stream::WalPosition> wal_ends() const override {
+        return moment_->replayed().moment.wal;
+    }
+    uint64_t count(const archive::Keyspace& keyspace) const override {
+        const auto found = counts_.find(keyspace.name);
+        return found == counts_.end() ? 0 : found->second;
+    }
+    Result<> check_present(const archive::Keyspace&) override { return {}; }
+
+    Result<> read(const archive::Keyspace& keyspace, const Take& take, const Skip&) override {
+        const restore::Replayed& replayed = moment_->replayed();
+        Items batch;
+        size_t bytes = 0;
+        const auto add = [&](kv::Item item) {
+            bytes += kBytesOfItem + item.key.size() + item.value.size();
+            batch.push_back(std::move(item));
+            if (bytes < kMomentBatchBytes) return Result<>();
+            bytes = 0;
+            return take(std::exchange(batch, {}));
+        };
+        TRY(read_items(moment_->view(), replayed, *replayed.catalogue.find(keyspace.name), add));
+        return batch.empty() ? Result<>() : take(batch);
+    }
+
+    // The WAL of a moment is in its files and in wal_ends().
+    Result<Bytes> content_of(const archive::LateFile& file) override {
+        return fail(Errc::NotFound, title() + " lacks " + file.path);
+    }
+
+private:
+    Result<> read_identity() {
+        const restore::Replayed& replayed = moment_->replayed();
+        manifest_.identity = TRY(trust::decode_identity(replayed.identity));
+        const auto read = [this](const std::string& name) -> Result<std::optional<Bytes>> {
+            const Bytes key = kv::data_key(catalogue::kSystemKeyspace, 0, name);
+            const auto stored = TRY(moment_->view().get(key.view()));
+            if (!stored) return std::nullopt;
+            return TRY(kv::decode_record(*stored)).value;
+        };
+        return add_users(manifest_.identity, replayed.catalogue, read);
+    }
+
+    Result<> measure(const catalogue::Keyspace& keyspace, archive::Keyspace& saved,
+                     secrets::Gaps& gaps) {
+        const restore::Replayed& replayed = moment_->replayed();
+        const auto is_missing = [&](const catalogue::RingCopy& copy) {
+            return !replayed.groups.contains(copy.group());
+        };
+        if (const auto missing = std::ranges::count_if(keyspace.ring.copies, is_missing))
+            notes_.push_back(fmt::format(
+                "{} lacks {} of the {} copies of keyspace {}, so writes that no other copy had "
+                "are not restored",
+                title(), missing, keyspace.ring.copies.size(), keyspace.name));
+        const kv::Facet facet = keyspace.facet();
+        uint64_t& items = counts_[keyspace.name];
+        return read_items(moment_->view(), replayed, keyspace, [&](const kv::Item& item) {
+            ++items;
+            saved.bytes += item.key.size() + item.value.size();
+            gaps.note(facet, item);
+            if (item.space == kv::Space::Data) {
+                ++saved.keys;
+                if (!is_application_database(item.database()))
+                    saved.databases = std::max<uint64_t>(saved.databases, item.database() + 1u);
+            }
+            return Result<>();
+        });
+    }
+
+    const std::unique_ptr<RebuiltMoment> moment_;
+    archive::Manifest manifest_;
+    std::map<std::string, uint64_t> counts_;
+    std::vector<std::string> notes_;
+};
 
 }  // namespace
 
@@ -98,6 +235,27 @@ Result<> RebuiltMoment::rebuild(const restore::Selection& selection) {
     wish_.timeline = replayed_.timeline.id;
     view_ = scratch_->engine().snapshot();
     return {};
+}
+
+// A moment as the source of a restore. It gets the manifest that a backup would have.
+
+Result<std::unique_ptr<ItemSource>> open_moment(BackupDirectory& directory,
+                                                const RestoreOptions& options) {
+    const restore::Selection selection{[&options](std::string_view name) {
+        return !options.only_users &&
+               (options.keyspace.empty() || catalogue::unit_of(name) == options.keyspace);
+    }};
+    auto moment = TRY(RebuiltMoment::open(directory, options));
+    TRY(moment->rebuild(selection));
+    auto source = std::make_unique<MomentItems>(std::move(moment));
+    TRY(source->describe(selection));
+    const std::vector<std::string>& left_out = source->manifest().left_out;
+    if (left_out.empty() || (options.partial && left_out.front() != "default")) return source;
+    return fail(
+        Errc::Conflict,
+        "keyspace " + left_out.front() + " was being restored at " + source->title() +
+            ". Choose another time with --to" +
+            (left_out.front() == "default" ? "" : ", or add --partial to restore the rest"));
 }
 
 }  // namespace asterias::app

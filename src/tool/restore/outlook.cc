@@ -10,8 +10,8 @@
 #include "facet/job/records.h"
 #include "facet/mqtt/records.h"
 #include "facet/names/entry.h"
-#include "facet/queue/orders.h"
 #include "facet/queue/records.h"
+#include "facet/queue/request_batch.h"
 #include "facet/route/rules.h"
 
 namespace asterias::app {

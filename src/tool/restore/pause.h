@@ -1,5 +1,5 @@
-// tool/restore/pause.h: the pause of the cluster (core/catalogue/pause.h), and the step of a
-// restore that waits for its end. Errors: as for BackupCluster. Threading: one thread.
+// tool/restore/pause.h: the pause of the cluster (core/catalogue/pause.h), the step of a restore
+// that waits for its end, and asterias restore --cancel.
 #pragma once
 
 #include "core/catalogue/pause.h"

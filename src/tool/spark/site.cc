@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <ranges>
 
-#include "client/console/private_file.h"
+#include "client/console/text_file.h"
 #include "client/console/version.h"
 #include "client/profile.h"
 #include "runtime/epoll/tls/certificates.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "tool/sql/site.h"
-#include "wire/admin/plan.h"
+#include "wire/admin/nodes.h"
 
 namespace asterias::sql {
 

@@ -1,6 +1,6 @@
 #include "client/options.h"
 #include "tool/sql/sql.h"
-#include "tool/sql/urls.h"
+#include "tool/sql/words.h"
 
 namespace asterias::app {
 namespace {

@@ -124,7 +124,7 @@ SqlOutcome<Origin> find_origin(Site& site, const Options& options) {
     return Origin{options.name, base, options.at ? text_of(at) : ""};
 }
 
-// Only a backup of the whole cluster creates a restore point (tool/backup/backup_wal.h).
+// Only a backup of the whole cluster creates a restore point (tool/backup/backup_cut.h).
 bool has_restore_point(Site& site, const Origin& origin) {
     std::string point, last;  // the WAL segment of the restore point, and the last segment
     const std::string folder = origin.base.substr(0, origin.base.rfind("base/")) + "wal/";

@@ -57,4 +57,11 @@ SqlOutcome<std::string> run_for_application(Operation& operation, const Options&
 // Does nothing if there is no such database, and refuses a server that has other databases.
 SqlOutcome<> drop_for_application(const Options& options, const app::Caller& caller);
 
+// What asterias app delete asks before it drops a database.
+// Threading: one thread.
+
+// Returns why drop_for_application() would be refused, each reason with its way out.
+SqlOutcome<std::vector<std::string>> obstacles_for_application(const Options& options,
+                                                               const app::Caller& caller);
+
 }  // namespace asterias::sql

@@ -1,6 +1,6 @@
-#include "tool/sql/urls.h"
-
 #include <gtest/gtest.h>
+
+#include "tool/sql/words.h"
 
 namespace asterias::sql {
 namespace {

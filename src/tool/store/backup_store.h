@@ -73,7 +73,7 @@ Result<std::unique_ptr<Store>> rclone_store(std::string remote, Duration timeout
 struct ServedRemote {
     std::string path;                               // REMOTE:PATH
     std::vector<std::string> variables{};           // they configure rclone
-    bool is_s3 = false, needs_hard_delete = false;  // see remote.h
+    bool is_s3 = false, needs_hard_delete = false;  // see rclone.h
 };
 // Keeps one rclone running, and transfers each file at once. get() may report a file as absent by
 // mistake, and an interrupted publish() may leave a partial file.

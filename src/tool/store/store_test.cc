@@ -3,10 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "tool/store/rclone.h"
-#include "tool/store/scratch.h"
-#include "tool/store/sealed_store.h"
 #include "tool/store/stream_store.h"
-#include "tool/store/ticket.h"
+#include "tool/store/threaded_store.h"
 
 namespace asterias::app {
 namespace {

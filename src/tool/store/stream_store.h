@@ -1,13 +1,47 @@
-// tool/store/stream_store.h: the store of the scheduled backups, as the command line opens it.
-// `target` is a directory or rclone:REMOTE:PATH, and may also hold the backups of the command
-// `asterias backup`, with the same passphrase. Threading: these functions block.
+// tool/store/stream_store.h: the store of the scheduled backups as the command line opens it, and
+// the ticket with which a node uses it.
 #pragma once
+
+#include <map>
+#include <string>
+#include <vector>
 
 #include "base/time.h"
 #include "port/object_store.h"
 #include "tool/archive/seal.h"
+#include "tool/store/backup_store.h"
 
 namespace asterias::app {
+
+// All that a node needs to use the store of the scheduled backups
+// (docs/internals/formats/backup.md). A ticket is a secret. Threading: values.
+struct Ticket {
+    using Settings = std::map<std::string, std::string>;
+
+    std::string target;    // an absolute directory, or rclone:REMOTE:PATH
+    Bytes header, secret;  // those of archive::Seal
+    Settings remote{};     // as in rclone.conf; empty for a directory
+    bool operator==(const Ticket&) const = default;
+
+    // These two say how rclone is given the remote. Requires: the ticket has one.
+    std::string rclone_path() const;
+    std::vector<std::string> rclone_variables() const;
+};
+
+// A node runs rclone outside any sandbox. So this admits only the kinds of remotes that reach a
+// server by themselves, and no setting that names a program. Errors: InvalidArgument.
+Result<> check_ticket(const Ticket& ticket);
+
+// Requires: the ticket is valid. `timeout` is for one call of rclone.
+std::unique_ptr<Store> store_of(const Ticket& ticket, Duration timeout);
+
+Bytes encode(const Ticket& ticket);
+// Errors: those of check_ticket(); Corrupt, Unsupported.
+Result<Ticket> decode_ticket(const Bytes& bytes);
+
+// The store of the scheduled backups, as the command line opens it.
+// `target` is a directory or rclone:REMOTE:PATH, and may also hold the backups of the command
+// `asterias backup`, with the same passphrase. Threading: these functions block.
 
 // Returns the ticket of a store for node::StoreKeeper::install(), and writes the header of a new
 // store. The ticket has the keys that follow from the passphrase, and the remote's credentials.

@@ -2,7 +2,7 @@
 #include <cstdlib>
 
 #include "tool/archive/seal.h"
-#include "tool/store/ticket.h"
+#include "tool/store/stream_store.h"
 
 using namespace asterias;
 

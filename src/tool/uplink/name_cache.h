@@ -5,7 +5,7 @@
 
 #include "edge/dns/door.h"
 #include "service/agent/agent.h"
-#include "service/names/copy.h"
+#include "service/names/view.h"
 #include "tool/uplink/uplink.h"
 
 namespace asterias::agent {

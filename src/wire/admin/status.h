@@ -1,10 +1,12 @@
-// wire/admin/status.h: the nodes and groups of a cluster as one node sees them (GET /status).
+// wire/admin/status.h: the state of a cluster as operators read it: its nodes and groups, its site,
+// and the comparison of its replicas.
 #pragma once
 
 #include "wire/admin/fields.h"
 
 namespace asterias::admin {
 
+// The nodes and groups of a cluster as one node sees them (GET /status).
 struct NodeStatus {
     struct Member {
         uint64_t node = 0;
@@ -71,6 +73,64 @@ struct NodeStatus {
     std::vector<Group> groups;
     std::vector<Shard> shards;
     JSON_FIELDS(cluster, node, incarnation, members, groups, shards)
+};
+
+// The role of a site, and how far its standby is (/v1/site).
+struct SitePeer {
+    std::vector<std::string> addresses{};
+    bool answers = false;
+    // These two are from its last answer.
+    std::optional<std::string> phase{};
+    std::optional<uint64_t> silent_ms{};
+    std::optional<std::string> error{};
+    JSON_FIELDS(addresses, answers, phase, silent_ms, error)
+};
+
+struct Site {
+    std::string role{};   // primary, standby or fenced
+    std::string phase{};  // site::word_of()
+    uint64_t epoch = 0;
+    bool invites = false;  // a token waits for its standby
+    bool wants_switch = false;
+    std::optional<std::string> switch_failure{};  // why the last planned switch was called off
+    std::optional<std::string> waits_for{};       // the last error of the present step
+    bool peer_may_write = false;
+    bool lacks_schedule = false;  // only the other site has a schedule of backups
+    std::optional<SitePeer> peer{};
+    // The rest describes the standby of the pair, at either site.
+    std::optional<int64_t> lag_ms{}, moment_ms{};  // missing before the first moment
+    uint64_t groups_to_copy = 0, copied_bytes = 0;
+    bool diverged = false;  // it has writes that the primary lacks, and has stopped following
+    JSON_FIELDS(role, phase, epoch, invites, wants_switch, switch_failure, waits_for,
+                peer_may_write, lacks_schedule, peer, lag_ms, moment_ms, groups_to_copy,
+                copied_bytes, diverged)
+};
+
+// The progress and the result of a comparison of copies (/v1/verify).
+struct VerifiedKeyspace {
+    // The values of `state`. The first three change by themselves.
+    static constexpr std::string_view kWaiting = "waiting", kComparing = "comparing",
+                                      kMending = "mending", kEqual = "equal", kMended = "mended",
+                                      kFaulty = "faulty", kIncomplete = "incomplete";
+
+    std::string keyspace;
+    std::string state{kWaiting};
+    uint64_t records = 0, bytes = 0;  // of one copy, so far
+    // Nodes whose copies are equal, are damaged or differ from those, and could not be compared.
+    std::vector<uint64_t> sound{}, faulty{}, absent{};
+    std::string what{};  // is wrong, or empty
+    JSON_FIELDS(keyspace, state, records, bytes, sound, faulty, absent, what)
+
+    bool is_final() const { return state != kWaiting && state != kComparing && state != kMending; }
+    bool is_well() const { return state == kEqual || state == kMended; }
+};
+
+struct Verification {
+    uint64_t id = 0;    // or 0 if the node that was asked knows no such verification
+    uint64_t node = 0;  // that runs it
+    bool report_only = false, done = false;
+    std::vector<VerifiedKeyspace> keyspaces{};
+    JSON_FIELDS(id, node, report_only, done, keyspaces)
 };
 
 }  // namespace asterias::admin

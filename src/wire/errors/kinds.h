@@ -9,6 +9,8 @@
 #include <initializer_list>
 #include <string_view>
 
+#include "wire/limits/table.h"
+
 namespace asterias::errors {
 
 enum class Kind : uint8_t {
@@ -126,5 +128,12 @@ inline std::string_view code_word(std::string_view error) {
 inline std::string_view sentence(std::string_view error) {
     return error.substr(error.find(' ') + 1);
 }
+
+// Finds the limit that caused an error. Pure.
+
+// Returns the first limit that the error names as its cause, or null. A name counts if it is in
+// parentheses, or follows words such as "longer than". Text in single quotes and errors raised by
+// scripts are ignored. A user can still forge a name, so the result serves only metrics and advice.
+const limits::Limit* limit_in(std::string_view error);
 
 }  // namespace asterias::errors

@@ -1,9 +1,8 @@
-#include "wire/errors/limit.h"
-
 #include <gtest/gtest.h>
 
 #include "core/store/evaluation.h"
 #include "service/execute/execute.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::errors {
 namespace {

@@ -1,11 +1,9 @@
-// wire/rdb/input.h: the numbers and strings of RDB, read from bytes that arrive in pieces.
-//
-// 1. After the first error every read returns zero or nothing, so a caller checks ok() once a loop.
-// 2. Memory grows only with bytes that have arrived, never with a length that they state.
-// Threading: one owner.
+// wire/rdb/input.h: the numbers and strings of RDB, and the layouts in which Redis packs small
+// entries into one string.
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -13,6 +11,11 @@
 
 namespace asterias::rdb {
 
+// The numbers and strings of RDB, read from bytes that arrive in pieces.
+//
+// 1. After the first error every read returns zero or nothing, so a caller checks ok() once a loop.
+// 2. Memory grows only with bytes that have arrived, never with a length that they state.
+// Threading: one owner.
 class Input {
 public:
     // Returns the next bytes, which are valid until the next call, or none at the end.
@@ -72,6 +75,30 @@ private:
     size_t bytes_max_;
     bool too_long_ = false;
     Result<> status_;
+};
+
+// The three layouts in which Redis packs many small entries into one string.
+// Reference: ziplist.c, listpack.c and intset.c of Redis. Threading: one owner.
+class Packed {
+public:
+    enum class Layout : uint8_t { Ziplist, Listpack, Intset };
+
+    // `bytes` outlive it.
+    Packed(Layout layout, std::string_view bytes);
+    // The next entry, with a number as decimal text. False at the end, and after an error.
+    bool next(std::string& entry);
+    // After next() has returned false: the bytes were valid.
+    bool is_whole() { return in_.ok() && in_.at_end() && stated_.value_or(read_) == read_; }
+
+private:
+    void ziplist_entry(uint8_t first, std::string& entry);
+    void listpack_entry(uint8_t first, std::string& entry);
+
+    const Layout layout_;
+    Input in_;
+    std::optional<uint64_t> stated_;  // how many entries there are
+    uint64_t read_ = 0;
+    int width_ = 0;  // of the numbers of an intset
 };
 
 }  // namespace asterias::rdb

@@ -18,7 +18,7 @@ std::optional<Type> type_of(Encoding encoding, uint16_t version);
 // Input::take_too_long().
 void read_value(Input& in, Encoding encoding, const Visitor& visit);
 
-// skip.cc: what is passed over.
+// value.cc: what is passed over.
 void skip_array(Input& in);
 void skip_module_data(Input& in);
 

@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "app/admin/all/table.h"
+#include "app/admin/invocation.h"
 #include "app/admin/openapi.h"
-#include "app/admin/printer.h"
 
 namespace asterias::app {
 namespace {

@@ -7,23 +7,22 @@
 
 #include "app/admin/access_key.h"
 #include "app/admin/invocation.h"
-#include "app/admin/printer.h"
 #include "app/admin/user/import.h"
 #include "base/text.h"
 #include "client/console/secret.h"
 #include "client/login.h"
 #include "core/users/application.h"
-#include "core/users/given_keys.h"
 #include "core/users/kafka.h"
 #include "core/users/rabbitmq.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
+#include "core/users/users.h"
 #include "edge/shared/users/logins.h"
 #include "port/sync.h"
 #include "proto/http/request.h"
 #include "runtime/epoll/password.h"
 #include "service/cluster/access.h"
-#include "wire/admin/users.h"
+#include "wire/admin/security.h"
 
 namespace asterias::app {
 namespace {

@@ -6,11 +6,11 @@
 
 #include "client/console/text_file.h"
 #include "core/users/change.h"
-#include "core/users/mosquitto.h"
+#include "core/users/mqtt.h"
 #include "core/users/pages.h"
 #include "core/users/rules.h"
 #include "runtime/epoll/password.h"
-#include "wire/admin/users.h"
+#include "wire/admin/security.h"
 
 namespace asterias::app {
 namespace {

@@ -4,13 +4,39 @@
 #pragma once
 
 #include <mutex>
+#include <optional>
+#include <string>
 
 #include "app/config/settings.h"
-#include "app/server/users/audit_lines.h"
+#include "base/log.h"
 #include "edge/shared/guard.h"
 #include "runtime/epoll/password.h"
+#include "runtime/epoll/workers.h"
 
 namespace asterias::app {
+
+// Where the lines of the audit log go: to the log, or to audit-file. A thread writes the file, so
+// that a slow disk holds up no shard. It opens the file for each batch of lines, so logrotate needs
+// no signal. Threading: any thread.
+class AuditLines {
+public:
+    // With an empty path, the lines go to `log`.
+    AuditLines(std::string path, Log log);
+    ~AuditLines();
+
+    // Returns false, and drops the line, if too much is unwritten.
+    bool write(std::string line);
+
+private:
+    void flush();
+
+    const std::string path_;
+    const Log log_;
+    std::mutex mutex_;
+    std::string unwritten_;
+    bool is_failing_ = false;  // on the thread
+    std::optional<runtime::Workers> thread_;
+};
 
 class UserKeeper;
 

@@ -1,8 +1,7 @@
 #include "app/server/users/keeper.h"
 
 #include "app/server/limits.def"
-#include "app/server/users/files.h"
-#include "app/server/users/pages.h"
+#include "app/server/users/storage.h"
 #include "base/text.h"
 #include "core/site/phase.h"
 #include "facet/rights/check.h"

@@ -1,6 +1,6 @@
-#include "edge/amqp/groups/claims.h"
-
 #include <gtest/gtest.h>
+
+#include "edge/amqp/groups/legs.h"
 
 namespace asterias::edge_amqp {
 namespace {

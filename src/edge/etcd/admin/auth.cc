@@ -2,8 +2,6 @@
 // 1. Only a user who may run ACL SETUSER may change anything, or list users and roles.
 // 2. No method changes the user `default`, through which guests reach the other ports.
 // 3. A change is answered when the nodes that are up enforce it, so reads use this node's users.
-#include "proto/etcd/auth.h"
-
 #include <algorithm>
 
 #include "base/ascii.h"
@@ -11,6 +9,7 @@
 #include "edge/etcd/services.h"
 #include "edge/shared/gateway.h"
 #include "facet/rights/check.h"
+#include "proto/etcd/services.h"
 
 namespace asterias::edge_etcd {
 namespace {

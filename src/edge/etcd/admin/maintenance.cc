@@ -1,13 +1,58 @@
-// The service Maintenance: the status, alarms, hashes and Defragment.
+// The services Cluster and Maintenance, the health of the node, and the page /metrics.
 #include <algorithm>
+#include <ranges>
 
+#include "base/ascii.h"
 #include "base/checksum/crc32c.h"
 #include "edge/etcd/services.h"
 #include "edge/shared/gateway.h"
+#include "facet/etcd/status.h"
 #include "facet/rights/check.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_etcd {
 namespace {
+
+etcd::Text text_of(std::string_view text) { return {Bytes::copy(text)}; }
+
+// A node that has never had an etcd port has no URL for clients.
+etcd::MemberListResponse members_of(const EtcdParts& parts) {
+    const std::string scheme = parts.options.needs_tls() ? "https://" : "http://";
+    const auto& announced = parts.backend.directory().nodes;
+    etcd::MemberListResponse response;
+    for (const edge::Layout::Node& node : parts.gateway.about.layout().nodes) {
+        const auto url = [&](uint64_t port) {
+            return text_of(scheme +
+                           port::Address{node.redis.host, static_cast<uint16_t>(port)}.describe());
+        };
+        etcd::Member member{
+            node.id.value, text_of("node-" + to_string(node.id)), {url(node.peer_port)}};
+        const auto known = std::ranges::find(announced, node.id.value, &etcd::Announcement::node);
+        if (node.id.value == parts.gateway.about.node)
+            member.client_urls = {url(parts.backend.port())};
+        else if (known != announced.end())
+            member.client_urls = {url(known->port)};
+        response.members.push_back(std::move(member));
+    }
+    return response;
+}
+
+// `action` receives the error of a read through the leader, or a status that is Ok.
+template <typename Action>
+void probe(EtcdCall& call, Action action) {
+    call.parts().backend.step(etcd::Step::Revision, etcd::Effect::Reads, {},
+                              [self = call.weak(), action](const Answered<etcd::Stepped>& read) {
+                                  if (self.get())
+                                      action(*self.get(), read ? Status() : read.error());
+                              });
+}
+
+// `reason` is empty if the node is healthy.
+void answer_health(EtcdCall& call, const std::string& reason) {
+    const auto page =
+        json::Object().add("health", reason.empty() ? "true" : "false").add("reason", reason);
+    call.answer_page(reason.empty() ? 200 : 503, "application/json", page.text());
+}
 
 constexpr int64_t kHashedKeysAtOnce = 4096;
 
@@ -93,7 +138,133 @@ void hash_keys(EtcdCall& call, int64_t revision, bool shows_compaction) {
             }));
 }
 
+// The samples of one of our metrics that have these labels, under etcd's name.
+struct Renamed {
+    std::string_view ours, labels, theirs, type, help;
+};
+constexpr Renamed kRenamed[] = {
+    {"asterias_keyspace_leader_changes_total", R"({keyspace="@etcd"})",
+     "etcd_server_leader_changes_seen_total", "counter", "New leaders that this node has seen."},
+    {"asterias_journal_sync_seconds", "", "etcd_disk_wal_fsync_duration_seconds", "histogram",
+     "Duration of writing and syncing one batch."},
+};
+
+void add_family(std::string& page, std::string_view name, std::string_view type,
+                std::string_view help) {
+    page.append("# HELP ").append(name).append(" ").append(help);
+    page.append("\n# TYPE ").append(name).append(" ").append(type).append("\n");
+}
+
+void add_renamed(std::string& page, std::string_view all) {
+    for (const Renamed& one : kRenamed) {
+        add_family(page, one.theirs, one.type, one.help);
+        for (const auto part : std::views::split(all, '\n')) {
+            std::string_view line(part);
+            if (take_prefix(line, one.ours) && take_prefix(line, one.labels))
+                page.append(one.theirs).append(line).append("\n");
+        }
+    }
+}
+
+std::string metrics_page(const EtcdParts& parts, const Answered<etcd::Stepped>& read) {
+    edge::Gateway& gateway = parts.gateway;
+    Registry now;
+    const auto show = [&now](std::string_view name, std::string_view help, auto value,
+                             const std::string& labels = {}) {
+        now.gauge(name, help, labels).set(static_cast<int64_t>(value));
+    };
+    show("etcd_server_has_leader", "1 if this node has reached a leader with a majority, else 0.",
+         read.has_value());
+    show("etcd_server_is_leader", "1 while this node leads the store, else 0.",
+         read && parts.backend.evidence().leader.value == gateway.about.node);
+    show("etcd_server_version", "The version of etcd that this node reports.", 1,
+         "server_version=\"" + std::string(kServerVersion) + "\"");
+    show("etcd_cluster_version", "The version of etcd that the cluster reports.", 1,
+         "cluster_version=\"" + std::string(kClusterVersion.substr(0, kClusterVersion.rfind('.'))) +
+             "\"");
+    show("etcd_debugging_mvcc_watcher_total", "Watches at this node.",
+         etcd::watches_gauge(gateway.registry).value());
+    if (const uint64_t quota = parts.options.quota_bytes())
+        show("etcd_server_quota_backend_bytes", "The maximum size of the keyspace @etcd.", quota);
+    if (read) {
+        const etcd::Size size = size_in(*read);
+        for (const char* name :
+             {"etcd_mvcc_db_total_size_in_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes"})
+            show(name, "The size of all kept keys and values.", size.bytes);
+        show("etcd_debugging_mvcc_keys_total", "Keys that exist.", size.keys);
+        show("etcd_debugging_mvcc_current_revision", "The newest revision.", read->revision);
+        show("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction.",
+             size.compacted);
+    }
+    const edge::Process process = gateway.about.process ? gateway.about.process() : edge::Process();
+    show("process_resident_memory_bytes", "Resident memory of this node.", process.memory);
+    std::string page = now.print() + parts.options.node->call_counts.print();
+    add_family(page, "process_cpu_seconds_total", "counter", "CPU time of this node.");
+    page +=
+        "process_cpu_seconds_total " + std::to_string(process.user + process.system_time) + "\n";
+    add_renamed(page, gateway.registry.print());
+    return page;
+}
+
 }  // namespace
+
+// The member list, and the health of the node.
+
+// Without a leader it answers what the node has read last.
+void serve_members(EtcdCall& call, const Bytes&) {
+    call.parts().backend.read_directory(
+        [self = call.weak()](const Answered<etcd::Directory>&) {
+            if (EtcdCall* same = self.get())
+                same->answer(0, etcd::encode(members_of(same->parts())));
+        },
+        Backend::TimeoutKind::Brief);
+}
+
+void serve_health_check(EtcdCall& call, const Bytes&) {
+    probe(call, [](EtcdCall& same, const Status& status) {
+        using State = etcd::HealthCheckResponse::State;
+        const State state = status.code == Code::Ok ? State::Serving : State::NotServing;
+        same.send_bare(etcd::encode(etcd::HealthCheckResponse{state}));
+        same.done();
+    });
+}
+
+// Liveness probes send serializable=true, so that a node without a majority is not restarted.
+void serve_health_page(EtcdCall& call, const Bytes&) {
+    const auto has = [query = http::parse_query(call.query()).value_or(http::Pairs())](
+                         std::string_view name, std::string_view value) {
+        return std::ranges::any_of(
+            query, [&](const auto& one) { return one.first == name && one.second == value; });
+    };
+    const bool needs_leader = !has("serializable", "true"),
+               needs_space = !has("exclude", "NOSPACE");
+    if (!needs_leader && !needs_space) return answer_health(call, {});
+    call.parts().backend.step(
+        etcd::command_of(etcd::Step::Size, etcd::Effect::Reads),
+        [self = call.weak(), needs_leader, needs_space](const Answered<etcd::Stepped>& read) {
+            EtcdCall* same = self.get();
+            if (!same) return;
+            if (!read) return answer_health(*same, needs_leader ? read.error().message : "");
+            answer_health(*same,
+                          needs_space && !size_in(*read).alarms.empty() ? "ALARM NOSPACE" : "");
+        },
+        needs_leader ? Backend::TimeoutKind::Usual : Backend::TimeoutKind::Brief);
+}
+
+// etcd answers "ok", but released versions have answered JSON, which clients may parse.
+void serve_ready_page(EtcdCall& call, const Bytes&) {
+    probe(call, [](EtcdCall& same, const Status& status) { answer_health(same, status.message); });
+}
+
+void serve_live_page(EtcdCall& call, const Bytes&) { call.answer_page(200, "text/plain", "ok\n"); }
+
+void serve_version_page(EtcdCall& call, const Bytes&) {
+    const auto page =
+        json::Object().add("etcdserver", kServerVersion).add("etcdcluster", kClusterVersion);
+    call.answer_page(200, "application/json", page.text());
+}
+
+// The service Maintenance: the status, alarms, hashes and Defragment.
 
 etcd::Size size_in(const etcd::Stepped& read) {
     return etcd::decode<etcd::Size>(read.message).value_or(etcd::Size());
@@ -145,6 +316,22 @@ void serve_hash_kv(EtcdCall& call, const Bytes& bytes) {
 // The engine frees the space of compacted revisions by itself, so only the header is answered.
 void serve_defragment(EtcdCall& call, const Bytes&) {
     pass_on(call, etcd::Step::Revision, etcd::Effect::Reads, {});
+}
+
+// The page /metrics of the etcd port. It has only those of etcd's names that mean the same here.
+
+void serve_metrics_page(EtcdCall& call, const Bytes&) {
+    const bool is_guest = call.user().is_guest && call.user().shown_name() == users::kDefault;
+    if (is_guest && call.parts().access.logins().has_users_or_is_closed())
+        return call.fail(etcd::kUserEmpty.status());
+    call.parts().backend.step(
+        etcd::command_of(etcd::Step::Size, etcd::Effect::Reads),
+        [self = call.weak()](const Answered<etcd::Stepped>& read) {
+            if (EtcdCall* same = self.get(); same && !same->is_finished())
+                same->answer_page(200, "text/plain; version=0.0.4; charset=utf-8",
+                                  metrics_page(same->parts(), read));
+        },
+        Backend::TimeoutKind::Brief);
 }
 
 }  // namespace asterias::edge_etcd

@@ -9,7 +9,7 @@
 #include "edge/etcd/concurrency/waiter.h"
 #include "edge/etcd/services.h"
 #include "edge/shared/gateway.h"
-#include "proto/etcd/concurrency.h"
+#include "proto/etcd/services.h"
 
 namespace asterias::edge_etcd {
 namespace {

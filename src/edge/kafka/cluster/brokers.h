@@ -2,7 +2,7 @@
 // the number of its node. Threading: one shard.
 #pragma once
 
-#include "edge/kafka/bells.h"
+#include "edge/kafka/notifications.h"
 #include "edge/kafka/options.h"
 
 namespace asterias::edge_kafka {

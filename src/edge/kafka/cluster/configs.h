@@ -1,5 +1,5 @@
-// edge/kafka/cluster/configs.h: the settings of topics and brokers, as Kafka's clients see them.
-// The settings of a broker are the defaults of the cluster (topic::Defaults).
+// edge/kafka/cluster/configs.h: the settings of topics, brokers and consumer groups, as Kafka's
+// clients see them.
 #pragma once
 
 #include "edge/kafka/exchange.h"

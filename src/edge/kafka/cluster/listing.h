@@ -1,4 +1,5 @@
-// edge/kafka/cluster/listing.h: lets coroutines read and change the list of topics (edge/topic).
+// edge/kafka/cluster/listing.h: the list of topics as coroutines read and change it, the IDs of
+// topics, and the brokers of their partitions.
 #pragma once
 
 #include <map>
@@ -8,6 +9,8 @@
 #include "edge/topic/topics.h"
 
 namespace asterias::edge_kafka {
+
+// Lets coroutines read and change the list of topics (edge/topic).
 
 // Runs `call(topics, callback)` and awaits the callback's result. `parts` must outlive the task.
 template <typename T, typename Call>
@@ -69,5 +72,78 @@ std::vector<bool> drop_duplicates(std::vector<Element>& all, auto key_of) {
 inline edge::Topics::Mode mode_of(bool only_validates) {
     return only_validates ? edge::Topics::Mode::Trial : edge::Topics::Mode::Change;
 }
+
+// The IDs by which later versions of the protocol name topics.
+// Threading: one shard.
+
+// A topic's own ID has 64 bits. The other half of Kafka's ID is the text "Asterias".
+inline constexpr uint64_t kTopicIdPrefix = 0x4173'7465'7269'6173;
+inline kafka::Uuid uuid_of(uint64_t topic_id) { return {kTopicIdPrefix, topic_id}; }
+// Returns 0, which no topic has, for an ID of another system.
+inline uint64_t topic_id_in(kafka::Uuid id) { return id.high == kTopicIdPrefix ? id.low : 0; }
+
+// Each element of `topics` has `id` and `name`. This fills in the names that the gateway knows.
+// Returns true if no element with an ID is left without a name.
+bool name_known_topics(Exchange& exchange, auto& topics) {
+    bool is_complete = true;
+    for (auto& one : topics) {
+        if (!one.id) continue;
+        one.name = edge::topics_of(exchange.parts.gateway).name_of(topic_id_in(one.id));
+        is_complete &= !one.name.empty();
+    }
+    return is_complete;
+}
+
+// Fills in all names. An element whose ID no topic has gets an empty name. Returns false if the
+// list of topics cannot be read. The references must outlive the task.
+template <typename Topic>
+port::Task<bool> name_topics(Exchange& exchange, std::vector<Topic>& topics) {
+    if (name_known_topics(exchange, topics)) co_return true;
+    std::vector<uint64_t> ids;
+    for (const Topic& one : topics)
+        if (one.id && one.name.empty()) ids.push_back(topic_id_in(one.id));
+    const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
+        exchange.parts, [&](auto& list, auto done) { list.look_up_ids(ids, std::move(done)); });
+    if (!found) co_return false;
+    for (size_t next = 0; Topic & one : topics)
+        if (one.id && one.name.empty())
+            if (const edge::TopicPtr& topic = (*found)[next++]) one.name = topic->name;
+    co_return true;
+}
+
+// The brokers that a response names for each partition.
+// Threading: one shard.
+
+// A leader epoch lets a client notice that a new leader has reused offsets, and keeps it from a
+// deposed leader. Here no offset is ever reused, and any node serves any partition. An epoch that
+// rose with each election would fall in a restore, and clients would then ignore our metadata.
+inline constexpr int32_t kLeaderEpoch = 0;
+
+class Placement {
+public:
+    struct PartitionPlacement {
+        int32_t leader = -1;
+        Replicas replicas{};  // the leader is first, since tools take the first as preferred
+        std::vector<int32_t> offline{};
+    };
+
+    // `serving` are the brokers that may be named as leaders. `parts` must outlive the placement.
+    Placement(KafkaParts& parts, std::vector<Broker> serving)
+        : brokers(std::move(serving)), parts_(parts), unreachable_(parts.brokers.unreachable()) {}
+    // Waits briefly for the nodes if their last survey is old, or lacks a group of these topics.
+    // `parts` must outlive the task.
+    static port::Task<Placement> of(KafkaParts& parts, std::vector<edge::TopicPtr> topics);
+
+    const PartitionPlacement& of(const topic::Topic& topic, int32_t index);
+    // This node names itself as the controller, because any node can serve those requests.
+    int32_t controller() const;
+
+    std::vector<Broker> brokers;
+
+private:
+    KafkaParts& parts_;
+    std::vector<int32_t> unreachable_;
+    std::map<kv::Facet, PartitionPlacement> places_;
+};
 
 }  // namespace asterias::edge_kafka

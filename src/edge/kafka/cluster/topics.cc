@@ -3,8 +3,7 @@
 #include <set>
 
 #include "edge/kafka/cluster/configs.h"
-#include "edge/kafka/cluster/placement.h"
-#include "edge/kafka/cluster/topic_ids.h"
+#include "edge/kafka/cluster/listing.h"
 #include "edge/kafka/handlers.h"
 
 namespace asterias::edge_kafka {

@@ -1,7 +1,7 @@
 // ConsumerGroupDescribe.
 #include "edge/kafka/coordinator/descriptions.h"
 
-#include "edge/kafka/cluster/topic_ids.h"
+#include "edge/kafka/cluster/listing.h"
 #include "edge/kafka/handlers.h"
 #include "facet/consumer/epochs/calls.h"
 #include "facet/consumer/epochs/embedded.h"

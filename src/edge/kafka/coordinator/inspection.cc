@@ -1,8 +1,8 @@
 // ListTransactions, DescribeTransactions and DescribeProducers, with which tools find a transaction
 // that blocks readers.
 #include "edge/kafka/coordinator/asking.h"
+#include "edge/kafka/exchange.h"
 #include "edge/kafka/handlers.h"
-#include "edge/kafka/pacer.h"
 #include "edge/shared/gateway.h"
 #include "facet/topic/producer_list.h"
 #include "proto/regex/pattern.h"

@@ -1,6 +1,5 @@
 // OffsetCommit, TxnOffsetCommit and OffsetFetch.
-#include "edge/kafka/cluster/placement.h"
-#include "edge/kafka/cluster/topic_ids.h"
+#include "edge/kafka/cluster/listing.h"
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/handlers.h"
 #include "wire/errors/kinds.h"

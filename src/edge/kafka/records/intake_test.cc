@@ -1,9 +1,8 @@
-#include "edge/kafka/records/intake.h"
-
 #include <list>
 
 #include <gtest/gtest.h>
 
+#include "edge/kafka/records/appends.h"
 #include "runtime/sim/tiny_shard.h"
 
 namespace asterias::edge_kafka::intake_test {

@@ -1,7 +1,7 @@
 // ListOffsets, OffsetForLeaderEpoch and DeleteRecords.
 #include <map>
 
-#include "edge/kafka/cluster/placement.h"
+#include "edge/kafka/cluster/listing.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/records/slots.h"
 

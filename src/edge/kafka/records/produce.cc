@@ -2,7 +2,7 @@
 #include <list>
 #include <map>
 
-#include "edge/kafka/cluster/topic_ids.h"
+#include "edge/kafka/cluster/listing.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/records/formats.h"

@@ -4,10 +4,10 @@
 #include <cmath>
 
 #include "edge/kafka/handlers.h"
-#include "edge/kafka/records/fetch_session.h"
-#include "edge/kafka/rights/changes.h"
+#include "edge/kafka/records/fetch.h"
+#include "edge/kafka/rights/users.h"
 #include "edge/shared/gateway.h"
-#include "edge/shared/users/meters.h"
+#include "edge/shared/users/account.h"
 
 namespace asterias::edge_kafka {
 

@@ -3,7 +3,7 @@
 
 #include "edge/kafka/door.h"
 #include "edge/shared/door_test_bench.h"
-#include "edge/shared/users/meters.h"
+#include "edge/shared/users/account.h"
 #include "proto/kafka/messages.h"
 
 namespace asterias::edge_kafka::quotas_test {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "proto/grpc/status.h"
+#include "proto/grpc/framing.h"
 #include "proto/http/server.h"
 
 namespace asterias::edge_proxy {

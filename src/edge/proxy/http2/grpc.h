@@ -2,7 +2,7 @@
 // Threading: pure functions. Reference: "gRPC over HTTP2" of the gRPC project.
 #pragma once
 
-#include "edge/proxy/refusal.h"
+#include "edge/proxy/heads.h"
 #include "proto/http/message.h"
 
 namespace asterias::edge_proxy {

@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "base/metrics.h"
-#include "edge/shared/feed/pages.h"
+#include "edge/shared/feed/readers.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
 #include "facet/queue/api.h"
-#include "facet/route/delivery.h"
+#include "facet/route/rules.h"
 #include "wire/admin/findings.h"
 
 namespace asterias::edge_delivery {

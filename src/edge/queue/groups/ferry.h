@@ -1,15 +1,18 @@
-// edge/queue/groups/ferry.h: carries parcels from the outbox of one group of queues to another one
-// (facet/queue/groups/parcels.h). It keeps no position, so any number of gateways may do the same.
-// Threading: one shard. A callback is never called from inside the function that takes it, nor
-// after the ferry is destroyed.
+// edge/queue/groups/ferry.h: carries parcels between groups of queues, and the worker that empties
+// their outboxes.
 #pragma once
 
 #include <map>
 
 #include "edge/shared/context.h"
-#include "facet/queue/groups/parcels.h"
+#include "facet/queue/groups/places.h"
 
 namespace asterias::edge_queue {
+
+// Carries parcels from the outbox of one group of queues to another one
+// (facet/queue/groups/places.h). It keeps no position, so any number of gateways may do the same.
+// Threading: one shard. A callback is never called from inside the function that takes it, nor
+// after the ferry is destroyed.
 
 using queue::Group, queue::kOwner;
 

@@ -1,13 +1,17 @@
-// edge/queue/groups/placed.h: one request with commands on queues, divided among their groups.
-// A request for several groups is a transaction, so it takes effect in all of them or in none.
-// Threading: values.
+// edge/queue/groups/placed.h: divides the commands on queues of one request or script among their
+// groups.
 #pragma once
 
 #include <set>
 
 #include "edge/queue/groups/directory.h"
+#include "edge/shared/gateway.h"
 
 namespace asterias::edge_queue {
+
+// One request with commands on queues, divided among their groups.
+// A request for several groups is a transaction, so it takes effect in all of them or in none.
+// Threading: values.
 
 bool has_queue_command(const kv::Command& whole);
 
@@ -51,5 +55,10 @@ private:
     size_t answers_needed_ = 0;
     bool is_batch_, is_wrapped_ = false, is_simple_ = true, changes_places_ = false;
 };
+
+// Finds the groups of the queues that a script calls. The calls are placed like the commands of a
+// transaction (placed.h).
+
+std::unique_ptr<execute::Placer> make_script_placer(edge::Gateway& gateway);
 
 }  // namespace asterias::edge_queue

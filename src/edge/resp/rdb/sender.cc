@@ -3,7 +3,7 @@
 #include "base/text.h"
 #include "edge/resp/client.h"
 #include "edge/resp/limits.def"
-#include "edge/resp/rdb/ring_keys.h"
+#include "edge/resp/rdb/views.h"
 #include "edge/shared/commands/admin.h"
 #include "proto/resp/errors.h"
 #include "wire/errors/kinds.h"

@@ -1,18 +1,21 @@
-// edge/resp/rdb/views.h: frozen views of all groups with keys, as a backup has them
-// (docs/internals/adr/0024-backups.md).
-//
-// 1. The views are of one moment after the call of open(): all groups stop their writes, open
-//    their views, and confirm that the stop was unbroken. One group alone needs no stop.
-// 2. Each key is in exactly one view, because no keys moved between groups at that moment.
-// 3. The leases of the views are renewed until close(). A view ends with its leader's leadership.
-// Threading: one shard. No callback runs inside the call that took it, or after close().
+// edge/resp/rdb/views.h: the keys that an RDB file is made of: frozen views of the groups, and
+// scans of the keyspaces of the mode `ap`.
 #pragma once
+
+#include <deque>
 
 #include "core/store/items.h"
 #include "edge/resp/context.h"
 
 namespace asterias::edge_resp {
 
+// Frozen views of all groups with keys, as a backup has them (docs/internals/adr/0024-backups.md).
+//
+// 1. The views are of one moment after the call of open(): all groups stop their writes, open
+//    their views, and confirm that the stop was unbroken. One group alone needs no stop.
+// 2. Each key is in exactly one view, because no keys moved between groups at that moment.
+// 3. The leases of the views are renewed until close(). A view ends with its leader's leadership.
+// Threading: one shard. No callback runs inside the call that took it, or after close().
 class GroupViews {
 public:
     using Answered = std::function<void(kv::Reply)>;
@@ -54,6 +57,34 @@ private:
     bool is_closed_ = false;
     Timer timer_{gateway_.shard};
     Anchor<GroupViews> anchor_{*this};
+};
+
+// The keys of a keyspace of the mode `ap` in the format of RDB. Such a keyspace has no frozen view,
+// so each key is read when the scan reaches it.
+// Threading: one shard.
+class RingKeys {
+public:
+    // `views` carries the commands, and outlives this object.
+    RingKeys(const Gateway& gateway, GroupViews& views, KeyspaceId keyspace)
+        : views_(views), keyspace_(keyspace), databases_(gateway.options.databases) {}
+
+    bool is_at_end() const { return keys_.empty() && !from_ && database_ + 1 >= databases_; }
+    // `answered` receives some whole keys, perhaps none, or an error after which the call may be
+    // repeated. Requires: !is_at_end(), and this object lives until the answer or the views' close.
+    void read(GroupViews::Answered answered);
+
+private:
+    void count(GroupViews::Answered answered);
+    void list(GroupViews::Answered answered);
+    kv::Reply take_values(const std::vector<execute::Outcome>& outcomes);
+
+    GroupViews& views_;
+    const KeyspaceId keyspace_;
+    int64_t databases_;
+    bool is_counted_ = false;
+    uint16_t database_ = 0;
+    std::optional<Bytes> from_{std::in_place};  // nullopt after the last page of the database
+    std::deque<Bytes> keys_;                    // listed, and not read yet
 };
 
 }  // namespace asterias::edge_resp

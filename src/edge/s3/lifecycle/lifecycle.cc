@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "edge/s3/call.h"
 #include "edge/s3/lifecycle/document.h"
-#include "edge/s3/operations.h"
 #include "proto/http/url.h"
 
 namespace asterias::edge_s3 {

@@ -1,5 +1,5 @@
-// edge/s3/rights/acls.h: the ACLs with which new buckets and objects begin.
-// Threading: one shard.
+// edge/s3/rights/acls.h: the operations on ACLs, on the policy of a bucket, its PublicAccessBlock
+// and its OwnershipControls.
 #pragma once
 
 #include "edge/s3/call.h"

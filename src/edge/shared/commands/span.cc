@@ -6,7 +6,7 @@
 
 #include "base/databases.h"
 #include "core/store/span.h"
-#include "edge/shared/cluster/share.h"
+#include "edge/shared/cluster/slot_map.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/backup.h"
 #include "edge/shared/gateway.h"

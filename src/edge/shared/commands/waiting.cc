@@ -5,7 +5,7 @@
 #include <cstdlib>
 
 #include "edge/shared/gateway.h"
-#include "facet/stream/blocking.h"
+#include "facet/stream/read.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge {

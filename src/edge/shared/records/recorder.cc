@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "edge/shared/gateway.h"
-#include "wire/errors/limit.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge {
 

@@ -6,7 +6,6 @@
 #include "core/users/owners/sql.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
-#include "edge/shared/users/meters.h"
 #include "facet/rights/check.h"
 
 namespace asterias::edge {

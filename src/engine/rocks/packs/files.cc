@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "engine/rocks/packs/files_internal.h"
+#include "engine/rocks/packs/store_internal.h"
 #include "engine/rocks/rocks_internal.h"
 #include "port/disk_gate.h"
 

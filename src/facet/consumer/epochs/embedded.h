@@ -6,7 +6,7 @@
 
 #include <map>
 
-#include "facet/consumer/epochs/partitions.h"
+#include "facet/consumer/epochs/assignors.h"
 
 namespace asterias::consumer::epochs {
 

@@ -1,10 +1,16 @@
 #include "facet/file/events/calls.h"
 
 #include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdio>
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/big_endian.h"
 #include "base/text.h"
+#include "proto/http/url.h"
+#include "wire/json/writer.h"
 
 namespace asterias::file {
 namespace {
@@ -38,6 +44,77 @@ bool selects_event(std::string_view selector, std::string_view name) {
     return name.substr(0, name.rfind(':')) == selector.substr(0, selector.size() - 2);
 }
 
+constexpr std::string_view kEventRegion = "us-east-1";
+
+std::string event_time(int64_t ms) {
+    namespace chrono = std::chrono;
+    const chrono::sys_time<chrono::milliseconds> moment{chrono::milliseconds(ms)};
+    const auto day = chrono::floor<chrono::days>(moment);
+    const chrono::year_month_day date(day);
+    const auto of_day = static_cast<int>((moment - day).count());
+    std::array<char, 64> text{};
+    std::snprintf(text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ",
+                  static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
+                  static_cast<unsigned>(date.day()), of_day / 3'600'000, of_day / 60'000 % 60,
+                  of_day / 1000 % 60, of_day % 1000);
+    return text.data();
+}
+
+// Both stores encode a key as the value of a form, but only MinIO also escapes slashes.
+std::string encoded_key(const Event& event) {
+    std::string text;
+    for (const char& letter : event.path.key) {
+        if (letter == ' ')
+            text += '+';
+        else if (letter == '/' && !event.is_minio)
+            text += '/';
+        else
+            text += http::percent_encoded({&letter, 1});
+    }
+    return text;
+}
+
+// Turns "x-amz-meta-name" into "X-Amz-Meta-Name".
+std::string capitalized_header(std::string_view name) {
+    std::string text;
+    for (const char& letter : name)
+        text += text.empty() || text.back() == '-' ? upper_case({&letter, 1}).front() : letter;
+    return text;
+}
+
+json::Object object_of_event(const Event& event) {
+    json::Object object, metadata;
+    object.add("key", encoded_key(event));
+    if (!event.etag.empty()) object.add("size", event.bytes).add("eTag", event.etag);
+    for (const auto& [name, value] : event.metadata) {
+        const bool is_type = name == "content-type";
+        if (is_type) object.add("contentType", value);
+        metadata.add(is_type ? name : capitalized_header(name), value);
+    }
+    if (!metadata.empty()) object.add("userMetadata", metadata);
+    if (event.version_id != kLatest) object.add("versionId", version_text(event.version_id));
+    object.add("sequencer", upper_case(to_hex(big_endian(event.sequence))));
+    return object;
+}
+
+std::string_view event_version(const Event& event) {
+    if (event.is_minio) return "2.0";
+    const bool is_basic =
+        event.name.starts_with("s3:ObjectCreated:") || event.name.starts_with("s3:ObjectRemoved:");
+    return is_basic ? "2.1" : "2.3";
+}
+
+// The store does not know who has made a change. Consumers need these fields to be present.
+json::Object origin_of_event(const Event& event) {
+    constexpr std::string_view kService = "s3.amazonaws.com";
+    const bool is_expiry = event.name.starts_with("s3:LifecycleExpiration:");
+    return json::Object()
+        .add("userIdentity", json::Object().add("principalId", is_expiry ? kService : ""))
+        .add("requestParameters",
+             json::Object().add("sourceIPAddress", is_expiry ? kService : "0.0.0.0"))
+        .add("responseElements", json::Object().add("x-amz-request-id", "").add("x-amz-id-2", ""));
+}
+
 }  // namespace
 
 std::string EventTarget::shown() const {
@@ -66,6 +143,33 @@ std::optional<EventTarget> target_in(std::string_view outbox) {
     const bool is_topic = take_prefix(outbox, kTopicOutbox);
     if (!is_topic && !take_prefix(outbox, kQueueOutbox)) return std::nullopt;
     return EventTarget{is_topic, std::string(outbox)};
+}
+
+// The JSON of an event. Each form has only the fields of its original, because some consumers of
+// Amazon's form refuse a message with an unknown field.
+// Reference: "Event message structure" in the user guide of Amazon S3.
+
+std::string json_of(const Event& event) {
+    json::Object bucket, subject, record, message;
+    bucket.add("name", event.path.bucket)
+        .add("ownerIdentity", json::Object().add("principalId", ""))
+        .add("arn", "arn:aws:s3:::" + event.path.bucket);
+    subject.add("s3SchemaVersion", "1.0")
+        .add("configurationId", event.rule)
+        .add("bucket", bucket)
+        .add("object", object_of_event(event));
+    record.add("eventVersion", event_version(event))
+        .add("eventSource", event.is_minio ? "minio:s3" : "aws:s3")
+        .add("awsRegion", kEventRegion)
+        .add("eventTime", event_time(event.time_ms))
+        .add("eventName", event.is_minio ? event.name : event.name.substr(event.name.find(':') + 1))
+        .merge(origin_of_event(event))
+        .add("s3", subject);
+    if (event.is_minio) {
+        record.add("source", json::Object().add("host", "").add("port", "").add("userAgent", ""));
+        message.add("EventName", event.name).add("Key", event.path.bucket + "/" + event.path.key);
+    }
+    return message.add("Records", json::Array().add(record)).text();
 }
 
 }  // namespace asterias::file

@@ -1,8 +1,8 @@
 #include "facet/queue/groups/mail.h"
 
 #include "base/mutant.h"
-#include "facet/queue/chores.h"
 #include "facet/queue/messages.h"
+#include "facet/queue/tasks.h"
 #include "facet/queue/topology.h"
 
 namespace asterias::queue {

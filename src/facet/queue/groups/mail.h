@@ -1,7 +1,7 @@
-// facet/queue/groups/mail.h: the outbox of a group, and the checks of places (parcels.h).
+// facet/queue/groups/mail.h: the outbox of a group, and the checks of places (places.h).
 #pragma once
 
-#include "facet/queue/groups/parcels.h"
+#include "facet/queue/groups/places.h"
 #include "facet/queue/store.h"
 
 namespace asterias::queue {

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "core/store/well_formed.h"
-#include "facet/queue/groups/parcels.h"
+#include "facet/queue/groups/places.h"
 #include "facet/queue/queue_test_bench.h"
 
 namespace asterias::queue::mail_test {

@@ -5,9 +5,9 @@
 #include "core/store/command.h"
 #include "core/store/slot.h"
 #include "facet/queue/api.h"
-#include "facet/queue/chores.h"
 #include "facet/queue/groups/mail.h"
 #include "facet/queue/routing.h"
+#include "facet/queue/tasks.h"
 #include "facet/queue/topology.h"
 
 namespace asterias::queue {

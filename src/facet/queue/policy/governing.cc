@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "facet/queue/topology.h"
-#include "proto/regex/selector.h"
+#include "proto/regex/pattern.h"
 
 namespace asterias::queue {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
-#include "proto/regex/selector.h"
+#include "proto/regex/pattern.h"
 
 namespace asterias::queue {
 namespace {

@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include "proto/s3/browser/cors.h"
-#include "proto/s3/browser/display.h"
 #include "proto/s3/browser/test_forms.h"
 #include "proto/s3/test_requests.h"
 #include "wire/json/json.h"

@@ -1,6 +1,5 @@
-// proto/s3/browser/cors.h: the rules by which a bucket admits the web pages of other origins, and
-// the response headers that tell a browser so. The rules give no rights to objects.
-// Threading: values and pure functions. Reference: the Fetch standard, and PutBucketCors.
+// proto/s3/browser/cors.h: what a browser may do with a bucket's objects: the rules of CORS, and
+// the headers that decide how it shows them.
 #pragma once
 
 #include "proto/s3/limits.def"
@@ -8,6 +7,9 @@
 
 namespace asterias::s3 {
 
+// The rules by which a bucket admits the web pages of other origins, and the response headers that
+// tell a browser so. The rules give no rights to objects.
+// Threading: values and pure functions. Reference: the Fetch standard, and PutBucketCors.
 struct CorsRule {
     std::string id;
     std::vector<std::string> origins, methods, headers;  // an origin or a header may have one *
@@ -35,5 +37,15 @@ const CorsRule* cors_rule_for(const CorsRules& rules, const CorsQuestion& questi
 CorsRule default_cors_rule(const CorsQuestion& question);
 // Requires: the rule allows the question.
 http::Pairs cors_fields(const CorsRule& rule, const CorsQuestion& question);
+
+// The headers that decide how a browser shows a stored object.
+// Threading: pure functions.
+
+// Checks the parameters of a read that override headers, such as response-content-type. As in S3,
+// a request that acts as no user may not have them.
+Checked<> check_overrides(const Request& request, bool has_user);
+
+// Returns false for the types that can hold no page, and that a browser may not show in a sandbox.
+bool needs_sandbox(std::string_view content_type);
 
 }  // namespace asterias::s3

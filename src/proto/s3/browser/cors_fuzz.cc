@@ -1,7 +1,6 @@
 // The CORS configuration of a bucket. Its stored form has the same rules.
 #include "base/check.h"
 #include "proto/s3/browser/cors.h"
-#include "proto/s3/browser/display.h"
 
 using namespace asterias;
 

@@ -1,6 +1,6 @@
 // Fuzzes the body of a form and its policy. The parser must read the same fields at any cut.
 #include "base/check.h"
-#include "proto/s3/browser/form_policy.h"
+#include "proto/s3/browser/form.h"
 #include "proto/s3/browser/test_forms.h"
 #include "proto/s3/signature.h"
 #include "wire/json/json.h"

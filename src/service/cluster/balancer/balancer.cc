@@ -5,7 +5,6 @@
 #include "core/catalogue/rings.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/health/modes.h"
-#include "service/cluster/membership/leader_change.h"
 #include "service/cluster/membership/replica_change.h"
 #include "service/cluster/repair/ledger.h"
 

@@ -6,7 +6,7 @@
 #include "service/cluster/health/findings.h"
 #include "service/cluster/home_shard.h"
 #include "service/node/identity/keyspaces.h"
-#include "service/replica/cleanup/sample.h"
+#include "service/replica/cleanup/evictor.h"
 
 namespace asterias::node {
 namespace {
@@ -24,6 +24,22 @@ constexpr Duration kGiveUpAfter = seconds(30);
 constexpr Duration kTransferTold = seconds(10), kTransferToldEach = milliseconds(5);
 
 }  // namespace
+
+Bytes encode(const NodeReport& r) {
+    wire::Writer out;
+    members::write_member(out.u64(r.cluster.value), r);
+    return out.take();
+}
+
+Result<NodeReport> decode_report(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    NodeReport r{ClusterId(in.u64())};
+    members::read_member(in, r);
+    for (LedGroup& led : r.groups)
+        led.report.leader = r.node;
+    if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "the report of a node is invalid");
+    return r;
+}
 
 std::vector<NodeId> ClusterView::nodes_up() const {
     std::vector<NodeId> up;

@@ -1,6 +1,6 @@
-#include "service/cluster/health/causes.h"
-
 #include <gtest/gtest.h>
+
+#include "service/cluster/health/diagnosis.h"
 
 namespace asterias::node::causes_test {
 namespace {

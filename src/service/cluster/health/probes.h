@@ -2,11 +2,36 @@
 // Threading: shard 0; `access` outlives the tasks.
 #pragma once
 
+#include <map>
+#include <set>
+
+#include "core/recovery/holdings.h"
 #include "service/cluster/access.h"
-#include "service/cluster/health/catch_up.h"
 #include "service/cluster/health/checks.h"
+#include "service/cluster/health/findings.h"
 
 namespace asterias::node {
+
+// Judges whether the replicas of a node have caught up, so that another node may stop. Pure.
+// 1. A voter has caught up when it has applied what its group had committed at this look, or at a
+//    look a few seconds earlier. Under load, no follower ever has the newest entry.
+// 2. That verdict stays. Otherwise an overload would take all nodes out of service at once.
+// 3. A group without a leader holds a node back only if its log lacks committed entries.
+class CatchUp {
+public:
+    // Returns a sentence for each replica that is behind. `reports` are from the nodes that answer,
+    // including this one, and are older than the scene.
+    std::vector<std::string> look(const Scene& scene,
+                                  const std::vector<recovery::Holdings>& reports, Instant now);
+    // Whether no further look is needed.
+    bool is_complete() const { return is_complete_; }
+
+private:
+    std::set<GroupId> caught_up_;
+    std::map<GroupId, LogIndex> commits_;  // of the leaders, at the last look
+    Instant looked_at_{};
+    bool is_complete_ = false;
+};
 
 // Whether all event loops take a turn now.
 port::Task<std::vector<Check>> check_live(ClusterAccess& access);

@@ -6,12 +6,11 @@
 #include "core/catalogue/restore.h"
 #include "core/catalogue/rings.h"
 #include "core/catalogue/units.h"
-#include "core/dial/sentence.h"
 #include "core/dial/words.h"
 #include "core/feed/history.h"
 #include "core/site/phase.h"
 #include "core/store/fence.h"
-#include "service/cluster/health/mode_state.h"
+#include "service/cluster/health/modes.h"
 #include "service/cluster/membership/copies.h"
 #include "wire/errors/kinds.h"
 

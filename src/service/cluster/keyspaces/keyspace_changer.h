@@ -11,7 +11,7 @@
 #include "service/cluster/keyspaces/usage.h"
 #include "service/cluster/membership/replica_changer.h"
 #include "wire/admin/keyspaces.h"
-#include "wire/admin/plan.h"
+#include "wire/admin/nodes.h"
 
 namespace asterias::node {
 

@@ -1,10 +1,15 @@
-// service/cluster/keyspaces/resharder.h: takes the next step for the partitions of a keyspace
-// (core/catalogue/partitions.h). Threading: shard 0.
+// service/cluster/keyspaces/resharder.h: changes the partitions of keyspaces: begins the moves of
+// `--partitions auto`, and takes the next step of each move.
 #pragma once
 
-#include "service/cluster/keyspaces/orders.h"
+#include "service/cluster/keyspaces/filler.h"
+#include "service/cluster/keyspaces/usage.h"
+#include "service/node/shard/options.h"
 
 namespace asterias::node {
+
+// Takes the next step for the partitions of a keyspace (core/catalogue/partitions.h). Threading:
+// shard 0.
 
 // Begins a move if holders and wanted partitions are still those of `known`. What an operator
 // has placed stays on its nodes. True if the move has begun. Errors: those of change_catalogue()
@@ -38,6 +43,36 @@ private:
     Counter& moved_bytes_;
     Log log_;
     std::map<GroupId, Instant> retired_since_;  // as far as this node has seen
+};
+
+// Begins the moves of keyspaces with `--partitions auto` (core/catalogue/sizing.h), which the mover
+// then carries on. That of the leader of `system` works. Threading: shard 0.
+class Sizer {
+public:
+    // The references outlive this.
+    Sizer(ClusterAccess& access, UsageReader& usage, const BalanceOptions& options, Log log)
+        : access_(access), usage_(usage), options_(options), log_(log) {}
+
+    // Until the node closes.
+    port::Task<> run();
+
+private:
+    // A move is made when the figures have asked for it for a while.
+    struct Wish {
+        kv::Slots moved;
+        bool splits = false;
+        Instant since{};
+    };
+    std::vector<kv::Slots> targets_for(const catalogue::Catalogue& known, KeyspaceId owner,
+                                       const GroupUses& uses) const;
+    port::Task<> look(CataloguePtr known, std::vector<KeyspaceId> owners);
+    port::Task<> begin(CataloguePtr known, KeyspaceId owner, std::vector<kv::Slots> targets);
+
+    ClusterAccess& access_;
+    UsageReader& usage_;
+    const BalanceOptions& options_;
+    Log log_;
+    std::map<KeyspaceId, Wish> wishes_;
 };
 
 }  // namespace asterias::node

@@ -1,5 +1,5 @@
-// service/cluster/keyspaces/usage.h: the size, the load and the hottest keys of groups, as their
-// leaders know them. Threading: shard 0.
+// service/cluster/keyspaces/usage.h: what the leaders of groups report: their size, load and
+// hottest keys, and their transactions in doubt.
 #pragma once
 
 #include "core/catalogue/sizing.h"
@@ -11,6 +11,8 @@
 
 namespace asterias::node {
 
+// The size, the load and the hottest keys of groups, as their leaders know them. Threading: shard
+// 0.
 struct GroupUse {
     NodeId leader;
     Term term;
@@ -46,5 +48,11 @@ admin::KeyspaceUsage usage_of(const std::vector<const catalogue::Keyspace*>& hol
                               const GroupUses& uses, const MayRead& may_read);
 // Returns the key with each byte that is not printable ASCII written as \xNN.
 std::string shown_key(std::string_view key);
+
+// Asks the leaders of all groups for their transactions in doubt. Threading: shard 0.
+
+// Leaves out those that are just running. `access` outlives the task. Errors: Closed.
+port::Task<Result<admin::TransactionList>> list_transactions(ClusterAccess& access,
+                                                             MayRead may_read);
 
 }  // namespace asterias::node

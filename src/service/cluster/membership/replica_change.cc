@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "service/cluster/home_shard.h"
+#include "service/cluster/membership/copies.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -10,6 +12,128 @@ namespace asterias::node {
 namespace {
 
 constexpr uint8_t kWitness = 1, kForce = 2, kPlanned = 4;
+
+bool votes(const raft::Membership& m, NodeId node) {
+    const raft::Member* member = m.on(node);
+    return member && m.votes(member->replica);
+}
+
+bool settled(const raft::Status& s) {
+    const auto& m = s.membership;
+    return s.membership_committed && !m.joint() && !m.promote && !m.retire;
+}
+
+bool is_done(const raft::Change& change, const raft::Membership& m) {
+    if (const auto* add = std::get_if<raft::AddReplica>(&change)) return votes(m, add->node);
+    if (const auto* remove = std::get_if<raft::RemoveReplica>(&change)) return !m.on(remove->node);
+    const auto& replace = std::get<raft::ReplaceReplica>(change);
+    return votes(m, replace.to) && !m.on(replace.from);
+}
+
+NodeId leaves(const raft::Change& change) {
+    if (const auto* remove = std::get_if<raft::RemoveReplica>(&change)) return remove->node;
+    if (const auto* replace = std::get_if<raft::ReplaceReplica>(&change)) return replace->from;
+    return {};
+}
+
+Error who_leads(NodeShard& home, GroupId group) {
+    const replica::Replica* replica = home.replicas().find(group);
+    NodeId leader = !replica ? NodeId() : replica->status().raft.leader;
+    if (!leader) leader = home.router().leader_of(group);
+    if (leader && leader != home.context().identity.node)
+        return {Errc::Conflict, "node " + to_string(leader) + " leads group " + to_string(group)};
+    return {Errc::Unavailable, "no leader of group " + to_string(group) + " is known"};
+}
+
+// Adds the target node's life (which directory it runs on), as last seen by this shard. If the node
+// has since begun a later life, the replica is never created, and the change can be undone.
+raft::Change with_life(NodeShard& home, raft::Change change) {
+    const auto life = [&home](NodeId node) {
+        return life_of(node == home.context().identity.node ? home.context().identity.incarnation
+                                                            : home.peers().last_start(node));
+    };
+    if (auto* add = std::get_if<raft::AddReplica>(&change)) add->life = life(add->node);
+    if (auto* replace = std::get_if<raft::ReplaceReplica>(&change))
+        replace->life = life(replace->to);
+    return change;
+}
+
+port::Task<Result<void>> change_here(NodeShard& home, GroupId group, raft::Change change,
+                                     bool force, std::optional<LogIndex> planned_for) {
+    const ShardContext& context = home.context();
+    const Instant deadline = context.shard.clock().now() + context.options.change_timeout;
+    replica::Replica* const here = home.replicas().find(group);
+    if (!here) co_return std::unexpected(who_leads(home, group));
+    const raft::Status before = here->status().raft;
+    const CataloguePtr known = home.known_catalogue();
+    const std::string keyspace = keyspace_name(*known, group);
+    if (planned_for && *planned_for != before.membership_index)
+        co_return fail(Errc::Limit, "the members have changed since this move was planned");
+    if (const NodeId node = comes(change))
+        if (const auto* member = known->find(node); !member || !member->active())
+            co_return fail(
+                Errc::InvalidArgument,
+                "node " + to_string(node) +
+                    " receives no replicas, because it is not active. Run asterias node list");
+    if (before.role == raft::Role::Leader && !force)
+        if (auto fine = unforced({change, before, *known, wanted_copies(*known, group), keyspace,
+                                  home.peers().within_reach()});
+            !fine)
+            co_return fail(Errc::InvalidArgument, fine.error().context);
+    const auto outcome = here->change(with_life(home, change));
+    if (const auto* refused = std::get_if<raft::Refused>(&outcome))
+        co_return fail(refused->later ? Errc::Limit : Errc::InvalidArgument, refused->why);
+    const auto* accepted = std::get_if<raft::Accepted>(&outcome);
+    if (!accepted) co_return std::unexpected(who_leads(home, group));
+    while (true) {
+        co_await port::sleep(context.shard, context.options.tick);
+        const replica::Replica* replica = home.replicas().find(group);
+        const bool gone = !replica || replica->status().removed;
+        if (gone && leaves(change) == context.identity.node) co_return Result<void>{};
+        if (gone || context.closing)
+            co_return fail(Errc::Closed,
+                           "the change continues, but this node left the group or is stopping");
+        const raft::Status s = replica->status().raft;
+        if (settled(s) && is_done(change, s.membership)) co_return Result<void>{};
+        // The change's log index is applied, but the membership differs. Either a new leader
+        // overwrote the entry, or a later change reversed it.
+        if (settled(s) && s.applied >= accepted->index)
+            co_return fail(
+                Errc::Unavailable,
+                s.role == raft::Role::Leader
+                    ? "a later change reversed this one: " + raft::describe(s.membership)
+                    : "the change was lost when this node lost its leadership; ask again: " +
+                          who_leads(home, group).context);
+        if (context.shard.clock().now() >= deadline)
+            co_return fail(Errc::Timeout,
+                           "the change is still under way: " + raft::describe(s.membership));
+    }
+}
+
+port::Task<Result<void>> transfer_here(NodeShard& home, GroupId group, NodeId to) {
+    const ShardContext& context = home.context();
+    const Instant deadline = context.shard.clock().now() + context.options.election_timeout_max * 4;
+    replica::Replica* const here = home.replicas().find(group);
+    if (!here) co_return std::unexpected(who_leads(home, group));
+    const auto outcome = here->transfer(to);
+    if (const auto* refused = std::get_if<raft::Refused>(&outcome))
+        co_return fail(refused->later ? Errc::Limit : Errc::InvalidArgument, refused->why);
+    if (std::holds_alternative<raft::NotLeader>(outcome))
+        co_return std::unexpected(who_leads(home, group));
+    while (true) {
+        co_await port::sleep(context.shard, context.options.tick);
+        const replica::Replica* replica = home.replicas().find(group);
+        if (!replica || context.closing)
+            co_return fail(Errc::Closed, "this node left the group, or is stopping");
+        const raft::Status s = replica->status().raft;
+        if (s.leader && s.leader != context.identity.node) co_return Result<void>{};
+        if (s.role == raft::Role::Leader && !s.transferring_to)
+            co_return fail(Errc::Timeout,
+                           "the other node did not take over, so this node is still the leader");
+        if (context.shard.clock().now() >= deadline)
+            co_return fail(Errc::Timeout, "group " + to_string(group) + " has no leader yet");
+    }
+}
 
 }  // namespace
 
@@ -133,6 +257,18 @@ admin::GroupMembers group_members(const replica::Status& group, const std::strin
     for (const auto& member : m.learners)
         add(member, "learner");
     return out;
+}
+
+port::Task<Result<void>> change_members(NodeShard& shard, GroupId group, raft::Change change,
+                                        bool force, std::optional<LogIndex> planned_for) {
+    return on_home_shard<Result<void>>(shard, group, [=](NodeShard& home) {
+        return change_here(home, group, change, force, planned_for);
+    });
+}
+
+port::Task<Result<void>> transfer_lead(NodeShard& shard, GroupId group, NodeId to) {
+    return on_home_shard<Result<void>>(
+        shard, group, [=](NodeShard& home) { return transfer_here(home, group, to); });
 }
 
 }  // namespace asterias::node

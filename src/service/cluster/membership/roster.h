@@ -6,9 +6,8 @@
 #include "service/cluster/balancer/surveyor.h"
 #include "service/node/identity/join.h"
 #include "service/node/shard/options.h"
+#include "wire/admin/keyspaces.h"
 #include "wire/admin/nodes.h"
-#include "wire/admin/plan.h"
-#include "wire/admin/replicas.h"
 
 namespace asterias::node {
 

@@ -11,7 +11,7 @@
 
 #include "core/recovery/plan.h"
 #include "service/cluster/access.h"
-#include "wire/admin/recovery.h"
+#include "wire/admin/nodes.h"
 
 namespace asterias::node {
 

@@ -4,7 +4,6 @@
 #pragma once
 
 #include "service/cluster/membership/replica_changer.h"
-#include "service/cluster/repair/messages.h"
 #include "service/cluster/repair/verdict.h"
 
 namespace asterias::node {

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "service/cluster/access.h"
-#include "service/cluster/repair/messages.h"
+#include "service/cluster/repair/verdict.h"
 #include "service/node/shard/options.h"
 
 namespace asterias::node {

@@ -3,7 +3,7 @@
 #include <cstdlib>
 
 #include "service/cluster/repair/ledger.h"
-#include "service/cluster/repair/messages.h"
+#include "service/cluster/repair/verdict.h"
 
 using namespace asterias;
 using namespace asterias::node;

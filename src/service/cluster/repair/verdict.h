@@ -1,16 +1,18 @@
-// service/cluster/repair/verdict.h: the result of comparing a group's replicas, and its repair.
-// 1. A replica differs only if a majority of the group's full replicas agree on other content.
-// 2. A replica is repaired only if the sound replicas and witnesses are a majority of the voters.
-// Threading: values and pure functions.
+// service/cluster/repair/verdict.h: the result of comparing a group's replicas, and the payloads of
+// the calls that compare and repair them.
 #pragma once
 
 #include "service/cluster/limits.def"
 #include "service/cluster/repair/ledger.h"
-#include "service/replica/scrub/digest.h"
-#include "wire/admin/replicas.h"
+#include "service/replica/scrub_digest.h"
+#include "wire/admin/keyspaces.h"
 
 namespace asterias::node {
 
+// The result of comparing a group's replicas, and its repair.
+// 1. A replica differs only if a majority of the group's full replicas agree on other content.
+// 2. A replica is repaired only if the sound replicas and witnesses are a majority of the voters.
+// Threading: values and pure functions.
 struct ComparedCopy {
     enum class State : uint8_t {
         Sound,       // no fault was found in the data compared so far
@@ -74,5 +76,58 @@ RepairStep next_step(const FaultyCopy& copy, NodeId node, const admin::GroupMemb
 
 // Returns a text such as "node 1" or "nodes 1, 2 and 3".
 std::string nodes_text(const std::vector<NodeId>& nodes);
+
+// The payloads of the calls `scrub` and `renew` (docs/internals/formats/repair.md). Threading:
+// values.
+
+inline constexpr uint64_t kSliceBytesMax = 4 * 1024 * 1024;
+
+struct ScrubRequest {
+    enum class Step : uint8_t {
+        Look = 1,     // only whether the copy is there and healthy
+        Hold = 2,     // a follower applies nothing more for a moment, and names its position
+        Freeze = 3,   // the leader takes a view at `index` or later, and names its position
+        Digest = 4,   // of `slice`, in a view at exactly `index`
+        Release = 5,  // instead of a Digest: the copy goes on
+        Keep = 6,     // the records of `slice` are written into the file with the number `index`
+    };
+    Step step = Step::Look;
+    ClusterId cluster;
+    GroupId group;
+    ReplicaId replica;
+    uint64_t token = 0;  // the same in the steps of one slice
+    LogIndex index{};
+    replica::SliceBounds slice{};
+    bool notes_damage = false;  // a copy that cannot be read counts as damaged from now on
+    bool operator==(const ScrubRequest&) const = default;
+};
+
+struct ScrubReply {
+    enum class Health : uint8_t { Well = 0, Damaged = 1, Unreadable = 2 };
+    Health health = Health::Well;
+    std::string why{};
+    bool repairs = true;  // the setting of the node
+    LogIndex index{};
+    replica::Digest digest{};
+    bool operator==(const ScrubReply&) const = default;
+};
+
+// From a node whose directory is damaged.
+struct RenewRequest {
+    ClusterId cluster;
+    NodeId node;
+    Incarnation start;  // the last one of that directory
+    std::string why;
+    Bytes join{};  // a JoinRequest, or empty to ask whether the other copies are healthy
+    bool operator==(const RenewRequest&) const = default;
+};
+
+// Errors of decoding: Corrupt.
+Bytes encode(const ScrubRequest& request);
+Result<ScrubRequest> decode_scrub_request(const Bytes& bytes);
+Bytes encode(const ScrubReply& reply);
+Result<ScrubReply> decode_scrub_reply(const Bytes& bytes);
+Bytes encode(const RenewRequest& request);
+Result<RenewRequest> decode_renew_request(const Bytes& bytes);
 
 }  // namespace asterias::node

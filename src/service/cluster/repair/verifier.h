@@ -8,7 +8,7 @@
 #include "service/cluster/limits.def"
 #include "service/cluster/repair/comparer.h"
 #include "service/node/shard/options.h"
-#include "wire/admin/verification.h"
+#include "wire/admin/status.h"
 
 namespace asterias::node {
 

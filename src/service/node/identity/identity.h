@@ -61,7 +61,7 @@ struct Identity {
     // The newest catalogue that this node knows, encoded. Empty if that is the one of the founding,
     // and before `asterias upgrade finalize`.
     Bytes catalogue{};
-    uint32_t journal_set = 0;  // how often the number of shards was changed (reshard.h)
+    uint32_t journal_set = 0;  // how often the number of shards was changed (journals.h)
     bool operator==(const Identity&) const = default;
 };
 

@@ -1,6 +1,6 @@
-#include "service/node/shard/floods.h"
-
 #include <gtest/gtest.h>
+
+#include "service/node/shard/raft_traffic.h"
 
 namespace asterias::node::floods_test {
 namespace {

@@ -12,6 +12,7 @@
 #include <set>
 
 #include "journal/journal.h"
+#include "port/shard.h"
 #include "port/sync.h"
 #include "service/node/identity/identity.h"
 #include "service/node/shard/options.h"
@@ -99,5 +100,18 @@ private:
     bool is_opening_bulk_ = false, holds_ = false;
     std::set<GroupId> in_bulk_;
 };
+
+// Starts a directory with another number of shards. The engine is shared, but the log of a group is
+// in the journal of shard (group mod shards). So the logs are copied into a new set of journals,
+// which is read back and compared. Storing the identity then switches to that set in one step, and
+// the other set is deleted. A crash leaves one whole set.
+
+// Before any journal is open. Returns the identity that it has stored. Errors: those of
+// journal::open(), and NoSpace. The directory then still starts with the old number.
+port::Task<Result<Identity>> reshard(port::Shard& shard, const Options& options, Identity identity,
+                                     uint32_t shards, Log log);
+// Deletes the journals of a change that was interrupted, before or after the switch.
+port::Task<Result<void>> drop_other_journals(port::Disk& disk, std::string directory,
+                                             uint32_t journal_set);
 
 }  // namespace asterias::node

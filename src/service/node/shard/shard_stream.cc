@@ -5,7 +5,7 @@
 #include "base/mutant.h"
 #include "core/stream/rows.h"
 #include "port/co_try.h"
-#include "service/replica/stream/pause.h"
+#include "service/replica/leader/stream_pause.h"
 
 namespace asterias::node {
 namespace {

@@ -7,7 +7,7 @@
 #include "base/mutant.h"
 #include "core/catalogue/changes.h"
 #include "port/sync.h"
-#include "service/replica/driver/neighbours.h"
+#include "service/replica/driver/bulk_window.h"
 
 namespace asterias::replica {
 namespace {

@@ -4,16 +4,17 @@
 
 #include "core/store/indexes/deadlines.h"
 #include "port/sync.h"
-#include "service/replica/apply/scan_pace.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {
 namespace {
+
 constexpr port::ScanLimit kRowsStep{.entries = 8192, .value_bytes = kv::KeyCounter::kHeadBytes};
 constexpr size_t kWalkEntries = 2048;  // these take the shard half a millisecond
 // Rows that wait for the engine; the walk waits for them.
 constexpr size_t kRowsMax = 16 * 1024;
 constexpr Duration kRest = milliseconds(5);
+
 }  // namespace
 
 Indexes::Indexes(port::Shard& shard, port::Engine& engine, GroupId group, KeyspaceId keyspace,

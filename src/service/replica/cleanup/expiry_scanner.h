@@ -1,7 +1,24 @@
-// service/replica/cleanup/expiry_scanner.h: finds what is past its deadline, for a leader, which
-// puts the deletions into the log. It reads the index by deadline (core/store/indexes/deadlines.h)
-// from the earliest entry on, and then the records that the entries name, all off the shard; the
-// records decide.
+// service/replica/cleanup/expiry_scanner.h: finds the keys, fields and stored results of requests
+// that are past their deadline, for a leader, which puts the deletions into the log.
+#pragma once
+
+#include <algorithm>
+#include <deque>
+#include <limits>
+#include <set>
+#include <unordered_map>
+#include <vector>
+
+#include "base/time.h"
+#include "core/store/indexes/deadlines.h"
+#include "port/engine.h"
+#include "service/replica/apply/applier.h"
+
+namespace asterias::replica {
+
+// Finds what is past its deadline, for a leader, which puts the deletions into the log. It reads
+// the index by deadline (core/store/indexes/deadlines.h) from the earliest entry on, and then the
+// records that the entries name, all off the shard; the records decide.
 //
 // One pass: begin() says where to scan; take() gets what was found, and says which records to read;
 // judge() gets their heads; front() and pop() hand out the deletions, a few for each round of
@@ -9,20 +26,6 @@
 // was read of that key holds no more, and its entry is looked at again later. So a deletion that
 // pop() hands out is right at that moment.
 // Threading: none; no clock: it is told the time.
-#pragma once
-
-#include <algorithm>
-#include <deque>
-#include <limits>
-#include <unordered_map>
-#include <vector>
-
-#include "base/time.h"
-#include "core/store/indexes/deadlines.h"
-#include "port/engine.h"
-
-namespace asterias::replica {
-
 class ExpiryScanner {
 public:
     static constexpr port::ScanLimit kStep{.entries = 4096, .bytes = 512 * 1024};
@@ -126,5 +129,46 @@ std::vector<Bytes> ExpiryScanner::take(const std::vector<port::KeyValue>& found,
     if (kStep.reached_by(found)) go_on_behind(found.back().key, at_ms);
     return keys;
 }
+
+// Finds the stored results of requests (kv::RequestResult) that are past their deadline, for a
+// leader, which puts the deletions into the log. A result may stay longer than its deadline, so
+// there is no index: an hourly walk reads the head of each. The walks follow the monotonic clock.
+// Otherwise a wall clock that is set right would start one at once, and delete a young result,
+// whose client is about to retry.
+//
+// A step holds the keys that its scan found, and reads them again. touch() releases a key that is
+// written meanwhile, so the deletion of front() is right at that moment.
+// Threading: one shard.
+class ResultScanner {
+public:
+    ResultScanner(Group& group, Applier& applier) : group_(group), applier_(applier) {}
+
+    // A lead begins or ends.
+    void reset();
+    bool is_due() const { return !reading_ && held_.empty() && now() >= next_walk_; }
+    // Begins the next step if it is due. The engine has all that was applied.
+    void search();
+    // The leader proposes a write of this result.
+    void touch(const Bytes& key) { held_.erase(key); }
+
+    // The next key to delete, or nullptr.
+    const Bytes* front() const { return reading_ || held_.empty() ? nullptr : &*held_.begin(); }
+    void pop() { held_.erase(held_.begin()); }
+
+private:
+    port::Task<> step(uint64_t lead);
+    void end_walk();
+    void give_up(const Error& error);
+    bool is_expired(const Bytes& head) const;
+    Instant now() const { return group_.parts.shard.clock().now(); }
+
+    Group& group_;
+    Applier& applier_;
+    uint64_t lead_ = 0;  // a step of an earlier lead is void
+    Instant next_walk_{};
+    Bytes from_;  // where the walk continues; empty: at the beginning
+    bool reading_ = false;
+    std::set<Bytes> held_;
+};
 
 }  // namespace asterias::replica

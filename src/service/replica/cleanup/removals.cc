@@ -1,6 +1,6 @@
 #include "service/replica/cleanup/removals.h"
 
-#include "service/replica/driver/expiry_clock.h"
+#include "service/replica/driver/group.h"
 
 namespace asterias::replica {
 

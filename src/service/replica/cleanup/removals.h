@@ -1,13 +1,12 @@
 // service/replica/cleanup/removals.h: what a leader deletes although no client asked for it: keys
 // and fields past their deadline (expiry_scanner.h), the least recently used keys of a keyspace
-// that is too large (evictor.h), and old results of requests (result_scanner.h). They are found off
+// that is too large (evictor.h), and old results of requests (expiry_scanner.h). They are found off
 // the shard, and each round of evaluation takes a few hundred of them.
 #pragma once
 
 #include "service/replica/apply/applier.h"
 #include "service/replica/cleanup/evictor.h"
 #include "service/replica/cleanup/expiry_scanner.h"
-#include "service/replica/cleanup/result_scanner.h"
 #include "service/replica/leader/lookups.h"
 #include "service/replica/quota/quota.h"
 

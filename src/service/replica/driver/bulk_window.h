@@ -1,13 +1,9 @@
-// service/replica/driver/bulk_window.h: bounds the bytes that the bulk groups of a shard have
-// proposed and not yet committed. Each further entry of these groups waits behind those bytes.
-// 1. A group may propose while the window has room. One entry may pass the bound.
-// 2. Groups that wait take turns. A group with only small commands does not wait.
-// 3. The bytes of a group that commits nothing for kStuckAfter count only against that group.
-// 4. While a new replica is filled, a flood also has a limit on its rate (flood_limit.h).
-// Threading: one shard.
+// service/replica/driver/bulk_window.h: the limits that keep the writes of one group from holding
+// up other groups and new replicas.
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <deque>
 #include <map>
 #include <utility>
@@ -15,10 +11,102 @@
 #include "base/byte_window.h"
 #include "base/ids.h"
 #include "base/time.h"
-#include "service/replica/driver/flood_limit.h"
 
 namespace asterias::replica {
 
+// Halves a flood of writes while a new replica is filled.
+// Writers that saturate the disks would otherwise leave almost nothing for the copy, because the
+// new replica must also store all that they write.
+// 1. Writes count as a flood if they take kFloodLatency to commit, on average over kPeriod.
+// 2. A flood is limited to half of its recent peak rate, but never to less than kRateLeast.
+// 3. The limit lasts until kHold after the last note_copy(), although commits are quick under it.
+// Pure.
+class FloodLimit {
+public:
+    static constexpr Duration kPeriod = seconds(1), kHold = seconds(2);
+    static constexpr Duration kFloodLatency = milliseconds(60);
+    static constexpr double kRateLeast = 8 * 1024 * 1024;  // in bytes per second
+
+    // A new replica is being filled.
+    void note_copy(Instant now) { copy_until_ = now + kHold; }
+    // Reports the bytes that were proposed and committed since the last call, and the bytes that
+    // are uncommitted now.
+    void note(size_t proposed, size_t committed, size_t uncommitted, Instant now) {
+        byte_seconds_ += static_cast<double>(uncommitted_) * seconds_in(now - noted_);
+        uncommitted_ = uncommitted;
+        committed_ += static_cast<double>(committed);
+        noted_ = now;
+        if (now - period_began_ >= kPeriod) end_period(now);
+        if (!is_limited(now)) return;
+        const std::chrono::duration<double> cost(static_cast<double>(proposed) /
+                                                 std::max(peak_rate_ / 2, kRateLeast));
+        next_write_ = std::max(next_write_, now - kUnusedTimeMax) + duration_cast<Duration>(cost);
+    }
+    bool admits(Instant now) const { return !is_limited(now) || now >= next_write_; }
+
+private:
+    // Writers may make up for this much time, since a timer wakes them late.
+    static constexpr Duration kUnusedTimeMax = milliseconds(100);
+
+    static double seconds_in(Duration time) { return std::chrono::duration<double>(time).count(); }
+    bool is_limited(Instant now) const { return is_flood_ && now < copy_until_; }
+
+    void end_period(Instant now) {
+        if (!is_limited(now)) {
+            const double length = seconds_in(now - period_began_);
+            // The peak does not fade during a copy, which itself slows the writers down.
+            if (now >= copy_until_) peak_rate_ /= 1 + length / 16;
+            peak_rate_ = std::max(peak_rate_, committed_ / length);
+            is_flood_ = byte_seconds_ > committed_ * seconds_in(kFloodLatency) && committed_ > 0;
+        }
+        if (now - period_began_ > 2 * kPeriod) is_flood_ = false;  // the writers have paused
+        period_began_ = now;
+        byte_seconds_ = committed_ = 0;
+    }
+
+    Instant period_began_, noted_, copy_until_, next_write_;
+    size_t uncommitted_ = 0;
+    double committed_ = 0, byte_seconds_ = 0;  // of this period; their ratio is the mean latency
+    double peak_rate_ = 0;
+    bool is_flood_ = false;
+};
+
+// Tells whether a keyspace shares its journal and its event loop with another keyspace that writes.
+// If it does, its groups work in smaller steps, for which the other keyspace waits less. A keyspace
+// that is alone keeps its large batches.
+// Threading: one shard.
+class Neighbours {
+public:
+    static constexpr Duration kActiveTime = seconds(1);
+    // A leader with a neighbour proposes nothing while its journal has yet to sync this much of it.
+    // This is also the size of its entries, and of what any replica applies in one turn.
+    static constexpr size_t kStepBytes = size_t{128} * 1024;
+    // With a neighbour, the work of a round of evaluation is divided by this.
+    static constexpr size_t kWorkDivisor = 8;
+
+    void note_write(KeyspaceId keyspace, Instant now) {
+        if (keyspace != last_.keyspace) before_ = last_;
+        last_ = {keyspace, now + kActiveTime};
+    }
+    bool has_neighbour(KeyspaceId keyspace, Instant now) const {
+        return now < (keyspace == last_.keyspace ? before_ : last_).until;
+    }
+
+private:
+    struct Writer {
+        KeyspaceId keyspace;
+        Instant until;
+    };
+    Writer last_, before_;  // two different keyspaces
+};
+
+// Bounds the bytes that the bulk groups of a shard have proposed and not yet committed. Each
+// further entry of these groups waits behind those bytes.
+// 1. A group may propose while the window has room. One entry may pass the bound.
+// 2. Groups that wait take turns. A group with only small commands does not wait.
+// 3. The bytes of a group that commits nothing for kStuckAfter count only against that group.
+// 4. While a new replica is filled, a flood also has a limit on its rate (bulk_window.h).
+// Threading: one shard.
 class BulkWindow {
 public:
     static constexpr Duration kStuckAfter = milliseconds(500);

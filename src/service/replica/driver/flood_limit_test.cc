@@ -1,8 +1,8 @@
-#include "service/replica/driver/flood_limit.h"
-
 #include <deque>
 
 #include <gtest/gtest.h>
+
+#include "service/replica/driver/bulk_window.h"
 
 namespace asterias::replica::flood_limit_test {
 namespace {

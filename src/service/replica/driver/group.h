@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "core/catalogue/pause.h"
 #include "core/raft/core.h"
 #include "port/scope.h"
 #include "service/replica/driver/parts.h"
@@ -19,7 +20,7 @@ public:
 
     GroupId id() const { return config.group; }
     Instant now() const { return parts.shard.clock().now(); }
-    // Returns true if the group should work in small steps (neighbours.h).
+    // Returns true if the group should work in small steps (bulk_window.h).
     bool has_neighbour() const;
     // A metric with the label of this group.
     Counter& counter(const char* name, const char* help) const;
@@ -73,5 +74,19 @@ private:
     std::string stopped_why_;
     std::string damage_;
 };
+
+// The time by which the data of a group expires. It is the wall time, unless the cluster is paused
+// (core/catalogue/pause.h). Threading: the group's shard.
+
+inline int64_t expiry_clock_ms(const Group& group) {
+    const int64_t wall_ms = group.parts.shard.clock().wall().millis();
+    const auto known = group.parts.host.known_catalogue();
+    return known ? catalogue::expiry_clock_ms(*known, group.keyspace, wall_ms) : wall_ms;
+}
+
+inline bool holds_timers(const Group& group) {
+    const auto known = group.parts.host.known_catalogue();
+    return known && catalogue::holds_timers(*known, group.keyspace);
+}
 
 }  // namespace asterias::replica

@@ -1,6 +1,6 @@
-#include "service/replica/driver/neighbours.h"
-
 #include <gtest/gtest.h>
+
+#include "service/replica/driver/bulk_window.h"
 
 namespace asterias::replica::neighbours_test {
 namespace {

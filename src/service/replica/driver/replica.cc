@@ -6,9 +6,9 @@
 #include "core/site/phase.h"
 #include "service/replica/driver/bulk_window.h"
 #include "service/replica/leader/evaluator.h"
+#include "service/replica/leader/stream_pause.h"
 #include "service/replica/modes/near_reader.h"
 #include "service/replica/snapshot/new_copies.h"
-#include "service/replica/stream/pause.h"
 
 namespace asterias::replica {
 namespace {

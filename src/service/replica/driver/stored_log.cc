@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "service/replica/driver/neighbours.h"
+#include "service/replica/driver/bulk_window.h"
 
 namespace asterias::replica {
 namespace {

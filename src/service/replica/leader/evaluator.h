@@ -5,13 +5,13 @@
 
 #include "core/store/fence.h"
 #include "service/replica/cleanup/leases.h"
-#include "service/replica/feed/recorder.h"
+#include "service/replica/feed/publisher.h"
 #include "service/replica/leader/hot_keys.h"
 #include "service/replica/leader/locks.h"
 #include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"
 #include "service/replica/leader/spans.h"
-#include "service/replica/modes/position.h"
+#include "service/replica/modes/near_reader.h"
 
 namespace asterias::replica {
 

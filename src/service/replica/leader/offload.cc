@@ -4,7 +4,6 @@
 #include "core/catalogue/restore.h"
 #include "core/standby/group.h"
 #include "core/store/well_formed.h"
-#include "core/transaction/fetch.h"
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"

@@ -1,4 +1,5 @@
-// service/replica/leader/round.h: one evaluation of the queue, which becomes one log entry.
+// service/replica/leader/round.h: one evaluation of the queue, which becomes one log entry: its
+// costs, its upkeep of the index by deadline, and the results of its named requests.
 #pragma once
 
 #include <functional>
@@ -6,12 +7,16 @@
 
 #include "core/feed/event.h"
 #include "core/session/effects.h"
+#include "core/store/evaluation.h"
 #include "service/replica/cache/merger.h"
+#include "service/replica/cache/overlay.h"
+#include "service/replica/driver/group.h"
 #include "service/replica/driver/parts.h"
 #include "service/replica/limits.def"
 
 namespace asterias::replica {
 
+// One evaluation of the queue, which becomes one log entry.
 struct PendingWrite {
     Origin origin;
     session::SessionId session;
@@ -60,5 +65,39 @@ inline constexpr size_t kWriteBytes = 12;
 // answered with `reply` once their deletion is in the log.
 using AnswerExpired = std::function<void(Incoming request, const std::vector<Bytes>& expired,
                                          int64_t now_ms, kv::Reply reply)>;
+
+// What an evaluation adds to a round and to its entry.
+
+size_t stored_records(const std::vector<kv::Write>& writes);
+size_t logged_bytes(const std::vector<kv::Write>& writes);
+// At most: its effects, its session's head, and the answer that the session table keeps.
+size_t logged_bytes(const kv::Evaluation& evaluation);
+// Whether the session table would keep the reply, by its size. Most are far below the limit, and
+// are not encoded to know that.
+bool is_small(const kv::Reply& reply);
+
+// One command of a facet can carry hundreds of messages, and each node needs some microseconds for
+// each. Short rounds keep the other groups of the shard from waiting behind them.
+uint64_t facet_work(const std::vector<const kv::Record*>& records,
+                    const kv::Evaluation& evaluation);
+
+// Keeps the index by deadline (core/store/indexes/deadlines.h) free of entries that have lost their
+// meaning.
+
+// A record that is replaced or deleted takes its entry in the index along, where its deadline is
+// known: from the records that the command read, or from memory. Appends these deletions.
+void forget_deadlines(Group& group, Overlay& overlay, const std::vector<Bytes>& keys,
+                      const std::vector<const kv::Record*>& records,
+                      std::vector<kv::Write>& writes);
+
+// The stored results of named requests (ASTERIAS.REQUEST and Idempotency-Key), which a leader
+// writes with their commands and answers retries from.
+
+// What the client heard before, if this or a later request of it is done. Errors: those of
+// kv::decode_request_result().
+Result<std::optional<kv::Reply>> answered_before(const kv::Command& command, const Bytes& stored);
+// nullopt: this reply is not kept, since the same request may succeed later.
+std::optional<kv::Write> result_to_store(const kv::Command& command, const kv::Reply& reply,
+                                         const kv::Context& context);
 
 }  // namespace asterias::replica

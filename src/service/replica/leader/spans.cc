@@ -11,8 +11,8 @@
 #include "core/store/span.h"
 #include "port/sync.h"
 #include "service/execute/execute.h"
-#include "service/replica/apply/scan_pace.h"
-#include "service/replica/driver/expiry_clock.h"
+#include "service/replica/apply/indexes.h"
+#include "service/replica/driver/group.h"
 
 namespace asterias::replica {
 namespace {

@@ -1,6 +1,6 @@
-#include "service/replica/leader/time_shares.h"
-
 #include <gtest/gtest.h>
+
+#include "service/replica/leader/offload.h"
 
 namespace asterias::replica::time_shares_test {
 namespace {

@@ -1,0 +1,136 @@
+#include "app/server/cluster_layout.h"
+
+#include "service/execute/copies.h"
+#include "service/node/identity/keyspaces.h"
+#include "service/node/shard/options.h"
+#include "service/node/shard/status.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr std::string_view kLogsCall = "logs";
+// A follower is in sync if its leader hears from it, and it lacks no more entries than this.
+constexpr uint64_t kInSyncEntries = 1000;
+
+struct LedLogs {
+    std::vector<edge_kafka::Replicas> groups;
+    WIRE_FIELDS(groups)
+};
+
+// A witness holds no records, so it is no replica to Kafka's tools.
+edge_kafka::Replicas replicas_of(kv::Facet group, const raft::Status& raft) {
+    const raft::Membership& members = raft.membership;
+    const auto broker = [](const raft::Member& one) {
+        return static_cast<int32_t>(one.node.value);
+    };
+    edge_kafka::Replicas replicas{group, raft.term};
+    for (const raft::Member& voter : members.voters) {
+        if (voter.witness) continue;
+        replicas.all.push_back(broker(voter));
+        const auto peer = std::ranges::find(raft.peers, voter, &raft::Status::Peer::member);
+        if (peer == raft.peers.end() || (peer->recently_heard && !peer->needs_snapshot &&
+                                         peer->match.value + kInSyncEntries >= raft.commit.value))
+            replicas.in_sync.push_back(broker(voter));
+    }
+    if (const raft::Member* learner = members.find(members.promote);
+        learner && !members.votes(learner->replica)) {
+        replicas.all.push_back(broker(*learner));
+        replicas.adding.push_back(broker(*learner));
+        if (const raft::Member* retiring = members.find(members.retire))
+            replicas.removing.push_back(broker(*retiring));
+    }
+    return replicas;
+}
+
+// `access` outlives the task.
+port::Task<Result<Bytes>> tell_led_logs(node::ClusterAccess& access) {
+    const auto shards = co_await access.status();
+    const auto known = access.catalogue();
+    LedLogs led;
+    for (const auto& shard : shards)
+        for (const replica::Status& one : shard.groups)
+            if (const catalogue::Keyspace* keyspace = known->of(one.group);
+                keyspace && one.raft.role == raft::Role::Leader &&
+                (kv::is_log(keyspace->facet()) || keyspace->facet() == kv::Facet::Consumers))
+                led.groups.push_back(replicas_of(keyspace->facet(), one.raft));
+    co_return members::encode(led);
+}
+
+}  // namespace
+
+void add_broker_calls(node::CallTable& calls, node::ClusterAccess& access,
+                      std::optional<port::Address> own) {
+    calls.add(kLogsCall, [&access](const Bytes&) { return tell_led_logs(access); });
+    if (!own) return;
+    calls.add(node::kKafka,
+              [own](const Bytes&) { return node::answer_at_once(Bytes::copy(own->describe())); });
+}
+
+// A node without a Kafka port answers the first call with Unsupported. A node that does not answer
+// it is left out of the second, so that it costs only one timeout.
+port::Task<edge_kafka::Survey> survey_brokers(node::ClusterAccess& access) {
+    edge_kafka::Survey survey{.directory = access.options().directory};
+    const auto nodes = co_await access.reachable();
+    const auto addresses = co_await access.call_all(nodes, node::kKafka, {}, seconds(1));
+    std::vector<catalogue::Member> answering;
+    for (size_t i = 0; i < nodes.size(); ++i) {
+        if (!addresses[i] && addresses[i].error().code != Errc::Unsupported) continue;
+        answering.push_back(nodes[i]);
+        survey.addresses[nodes[i].node] =
+            port::Address::parse(addresses[i] ? addresses[i]->view() : "")
+                .value_or(port::Address());
+    }
+    const auto reports = co_await access.call_all(std::move(answering), kLogsCall, {}, seconds(1));
+    for (const Result<Bytes>& report : reports) {
+        auto led = report ? members::decode<LedLogs>(*report) : std::nullopt;
+        for (size_t i = 0; led && i < led->groups.size(); ++i)
+            if (auto& newest = survey.groups[led->groups[i].group];
+                led->groups[i].term > newest.term)
+                newest = std::move(led->groups[i]);
+    }
+    if (const auto space = co_await access.shard().disk().space(survey.directory))
+        survey.space = *space;
+    co_return survey;
+}
+
+edge::Layout layout_of(node::NodeShard& member) {
+    const auto known = member.known_catalogue();
+    const auto& contacts = member.peers().contacts();
+    edge::Layout layout;
+    for (const catalogue::Member& one : known->nodes) {
+        const auto contact = contacts.find(one.node);
+        const bool is_self = one.node == member.context().identity.node;
+        const bool is_connected =
+            is_self || (contact != contacts.end() && contact->second.connected);
+        const bool is_alive = is_self || member.peers().is_relayed(one.node) ||
+                              (is_connected && !member.replicas().suspects(one.node));
+        layout.nodes.push_back(
+            {one.node, node::address_of(one.door), one.peer.port, is_connected, is_alive});
+    }
+    const router::Router& router = member.router();
+    for (const router::Partition& holder : router.catalogue().keyspaces.front().holders())
+        layout.runs.push_back(
+            {holder.slots, holder.id, router.known_leader_of(holder.group), holder.group});
+    layout.generation = known->generation;
+    return layout;
+}
+
+std::vector<GroupId> groups_in_use(node::NodeShard& member) {
+    const router::Catalogue& routes = member.router().catalogue();
+    std::vector<GroupId> groups;
+    for (const router::Partition& holder : routes.holders())
+        if (holder.group && holder.mode != dial::Mode::Ap) groups.push_back(holder.group);
+    for (const auto& [facet, holder] : routes.facets)
+        if (holder.group) groups.push_back(holder.group);
+    return groups;
+}
+
+// The first two releases cannot read the question, so it then goes to no group, and fails.
+void ask_copies(node::NodeShard& member, GroupId group, Duration within, execute::Completion done) {
+    router::Router& router = member.router();
+    router.execute_in(router.catalogue().has_transactions ? group : GroupId(),
+                      {execute::copies_question(catalogue::keyspace_of(group)), {}, within, {}},
+                      std::move(done));
+}
+
+}  // namespace asterias::app
