@@ -1,6 +1,6 @@
 // sim/world/files/file_trial.h: clients that upload, abandon, copy, rename, delete and download
-// files through the streams of the gateways (`world trial=files`). Beside file_trial.h, this must
-// hold:
+// files through the streams of the gateways (`world trial=files`).
+// Beside the rules of the ledger, this must hold:
 // 1. A download returns the bytes of its object or fails, and no live object misses a chunk.
 // 2. When all files are deleted at the end, no record and no chunk is left.
 // 3. A restored moment has each of its objects with all chunks, and counts as a read of them.

@@ -5,7 +5,7 @@
 #include <span>
 
 #include "facet/parse/grammar.h"
-#include "facet/queue/import.h"
+#include "facet/queue/import/import.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/policy/policy.h"
 #include "facet/queue/settings.h"

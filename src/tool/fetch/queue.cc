@@ -5,7 +5,7 @@
 #include "core/catalogue/units.h"
 #include "facet/queue/api.h"
 #include "facet/queue/groups/places.h"
-#include "facet/queue/import.h"
+#include "facet/queue/import/import.h"
 #include "facet/queue/names.h"
 #include "facet/queue/records.h"
 #include "proto/amqp/table.h"

@@ -10,7 +10,7 @@
 #include <optional>
 
 #include "client/client.h"
-#include "facet/queue/import.h"
+#include "facet/queue/import/import.h"
 #include "proto/amqp/frame.h"
 
 namespace asterias::app::from_rabbitmq {

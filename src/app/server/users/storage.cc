@@ -26,7 +26,7 @@ std::unexpected<Error> file_error(const std::string& path, int number) {
     return fail(Errc::InvalidArgument, path + ": " + std::generic_category().message(number));
 }
 
-Result<std::string> read_small_file(const std::string& path) {
+Result<std::string> read_users_file(const std::string& path) {
     const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (file < 0) return file_error(path, errno);
     struct stat about{};
@@ -218,7 +218,7 @@ Result<users::Change> with_hashes(users::Change change, const edge::Directory& k
 }
 
 Result<users::Change> read_acl_file(const std::string& path) {
-    const auto text = plain_text(TRY(read_small_file(path)));
+    const auto text = plain_text(TRY(read_users_file(path)));
     if (!text) return fail(Errc::InvalidArgument, path + " " + text.error().context);
     auto change = users::parse_acl_file(*text);
     if (!change) return fail(Errc::InvalidArgument, path + ", " + change.error().context);
@@ -234,7 +234,7 @@ users::Pages read_page_files(const std::string& directory) {
     users::Pages pages;
     for (size_t number = 0; number < users::kPages; ++number) {
         const std::string path = folder_of_pages(directory) + "/" + std::to_string(number);
-        Bytes page = Bytes::copy(read_small_file(path).value_or(""));
+        Bytes page = Bytes::copy(read_users_file(path).value_or(""));
         if (users::is_whole_page(page, number)) pages[number] = std::move(page);
     }
     return pages;
@@ -253,7 +253,7 @@ std::optional<Result<users::Change>> take_reset_request(const std::string& direc
     const std::string path = directory + config::kResetRequestFile;
     struct stat about{};
     if (::lstat(path.c_str(), &about) != 0) return std::nullopt;
-    const auto text = read_small_file(path);
+    const auto text = read_users_file(path);
     // The command line withdraws its request by removing the file.
     if (::unlink(path.c_str()) != 0) return std::nullopt;
     if (!S_ISREG(about.st_mode) || (about.st_uid != ::geteuid() && about.st_uid != 0))

@@ -1,4 +1,4 @@
-// facet/queue/exchanges/exchange_types.h: the exchange types x-delayed-message and x-consistent-hash.
+// facet/queue/exchanges/exchange_types.h: the types x-delayed-message and x-consistent-hash.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-#include "facet/queue/import.h"
+#include "facet/queue/import/import.h"
 
 #include <algorithm>
 
