@@ -8,7 +8,7 @@ from typing import Any
 
 from _cluster import free_ports
 from _resp import Resp
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 class Local(Resp):
@@ -16,7 +16,7 @@ class Local(Resp):
 
     def __init__(self, path: pathlib.Path) -> None:
         self.socket = socket.socket(socket.AF_UNIX)
-        self.socket.settimeout(60)
+        self.socket.settimeout(PATIENCE)
         self.socket.connect(str(path))
         self.unread = b""
 
@@ -50,7 +50,7 @@ class Agent:
 
     def stop(self) -> None:
         self.process.terminate()
-        assert self.process.wait(60) == 0, self.log()
+        assert self.process.wait(PATIENCE) == 0, self.log()
 
     def run(self, *words: object, **keywords: Any) -> "subprocess.CompletedProcess[str]":
         command = [self.program, *map(str, words), "--data", str(self.data)]
@@ -187,4 +187,4 @@ class Agents:
     def wait_joined(self) -> None:
         names = {agent.name for agent in self.running()}
         for agent in self.running():
-            poll(lambda one=agent: one.names() >= names, 120, f"{agent.name} knows all")
+            poll(lambda one=agent: one.names() >= names, PATIENCE, f"{agent.name} knows all")

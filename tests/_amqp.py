@@ -10,12 +10,11 @@ import pika
 import pytest
 from _cluster import Cluster
 from _locks import surely
-from _tap import poll
+from _tap import PATIENCE, poll
 from pika import spec
 
 Address = tuple[str, int]
 Channel = Any  # pika has no types
-PATIENCE = 60
 HEADER = b"AMQP\0\0\x09\x01"
 
 

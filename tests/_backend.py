@@ -11,7 +11,7 @@ from typing import Any
 from _cluster import HOST, Node
 from _http import Answer
 from _locks import surely
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _web import QuietHandler, WebServer
 
 
@@ -132,9 +132,9 @@ class Site:
     ) -> Response:
         host, port = (node or self.node).proxy
         client = (
-            http.client.HTTPSConnection(host, port, timeout=30, context=tls)
+            http.client.HTTPSConnection(host, port, timeout=SHORT_PATIENCE, context=tls)
             if tls
-            else http.client.HTTPConnection(host, port, timeout=30)
+            else http.client.HTTPConnection(host, port, timeout=SHORT_PATIENCE)
         )
         with contextlib.closing(client):
             named = {name.replace("_", "-"): value for name, value in headers.items()}
@@ -143,7 +143,7 @@ class Site:
 
     @contextlib.contextmanager
     def connect(self) -> Iterator[socket.socket]:
-        with socket.create_connection(self.node.proxy, 30) as client:
+        with socket.create_connection(self.node.proxy, SHORT_PATIENCE) as client:
             yield client
 
     def exchange(self, data: bytes) -> bytes:
@@ -154,7 +154,7 @@ class Site:
             return read_all(client)
 
     def await_requests(self, count: int) -> None:
-        poll(lambda: sum(len(one.seen) for one in self.backends) >= count, 30, "requests")
+        poll(lambda: sum(len(one.seen) for one in self.backends) >= count, PATIENCE, "requests")
 
 
 def read_all(client: socket.socket) -> bytes:

@@ -6,6 +6,7 @@ from _background import Child
 from _cluster import ASTERIAS, run
 from _released import ask_all, value_of
 from _resp import Error
+from _tap import PATIENCE
 
 
 def done(*words, code=0, **keywords):
@@ -38,13 +39,13 @@ class Running(Child):
 
     def finish(self, code=0):
         """Its JSON, and its standard error."""
-        out, errors = self.communicate(timeout=120)
+        out, errors = self.communicate(timeout=PATIENCE)
         assert self.returncode == code, f"exit code ({errors})"
         return json.loads(out), errors
 
 
 def ask(cluster, *commands):
-    with cluster.running()[0].resp_client(60) as client:
+    with cluster.running()[0].resp_client(PATIENCE) as client:
         return ask_all(client, commands)
 
 
@@ -56,7 +57,7 @@ def write(cluster, *commands):
 def content_of(cluster, prefix=""):
     """{(database, key without the prefix): (value, deadline)}, as a client reads it."""
     found = {}
-    with cluster.running()[0].resp_client(60) as client:
+    with cluster.running()[0].resp_client(PATIENCE) as client:
         for database in range(16):
             client.call("SELECT", database)
             keys = client.call("KEYS", prefix + "*")

@@ -12,7 +12,7 @@ from _background import Child
 from _cli import finished, told
 from _cluster import HOST, free_ports
 from _relay import Server, forward
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import certificate
 
 EAB_ID, EAB_KEY = "shop", "bm90IGEgc2VjcmV0LCBidXQgdGhpcnR5LXR3byBieXRlcw"
@@ -30,7 +30,7 @@ def listed(node, name):
     return next(row for row in rows if row["name"] == name)
 
 
-def await_finding(node, code, seconds=30):
+def await_finding(node, code, seconds=PATIENCE):
     def finding():
         findings = json.loads(finished(node, "why", "--json").stdout)["findings"]
         return next((one for one in findings if one["code"] == code), None)
@@ -39,7 +39,7 @@ def await_finding(node, code, seconds=30):
 
 
 def get(address, path, host=HOST):
-    with contextlib.closing(http.client.HTTPConnection(*address, timeout=30)) as link:
+    with contextlib.closing(http.client.HTTPConnection(*address, timeout=SHORT_PATIENCE)) as link:
         link.request("GET", path, headers={"Host": host})
         response = link.getresponse()
         return response.status, response.read().decode()
@@ -104,7 +104,12 @@ class Pebble:
         )
         self.run("pebble", "-strict", "-config", self.folder / "pebble.json", "-dnsserver", dns)
         for port in (self.dns, self.acme, self.management):
-            poll(lambda: not socket.create_connection((HOST, port)).close(), 60, "Pebble", OSError)
+            poll(
+                lambda: not socket.create_connection((HOST, port)).close(),
+                PATIENCE,
+                "Pebble",
+                OSError,
+            )
         trust = ssl.create_default_context(cafile=self.folder / "pebble-ca.crt")
         link = http.client.HTTPSConnection(HOST, self.management, context=trust)
         with contextlib.closing(link):
@@ -132,4 +137,4 @@ class Pebble:
             found = {presented(node.proxy, host, self.clients)["serialNumber"] for node in nodes}
             return len(found) == 1 and unlike not in found and found.pop()
 
-        return poll(serial, 120, f"a certificate for {host}", OSError)
+        return poll(serial, PATIENCE, f"a certificate for {host}", OSError)

@@ -4,7 +4,7 @@ import json
 import subprocess
 
 from _cluster import ASTERIAS, HOST, free_ports, run
-from _tap import poll
+from _tap import PATIENCE, poll
 
 DONE, FAILED, USAGE, UNREACHABLE, CHECK_FAILED, REFUSED = range(6)
 
@@ -18,7 +18,7 @@ def line_of(node, *words):
 
 def finished(node, *words, stdin=b"", **keywords):
     line = line_of(node, *words)
-    return subprocess.run(line, input=stdin, capture_output=True, timeout=120, **keywords)
+    return subprocess.run(line, input=stdin, capture_output=True, timeout=PATIENCE, **keywords)
 
 
 def printed(node, *words, code=DONE, **keywords):
@@ -46,7 +46,7 @@ def await_why(node, code, *parts):
         done = finished(node, "why")
         return done.returncode == code and all(part in done.stdout.decode() for part in parts)
 
-    poll(is_reported, 20, f"exit code {code} of why, with {parts}")
+    poll(is_reported, PATIENCE, f"exit code {code} of why, with {parts}")
 
 
 def assert_contains(text, *parts):
@@ -81,7 +81,7 @@ class Background(subprocess.Popen):
         try:
             if self.poll() is None:
                 self.terminate()
-                self.communicate(timeout=60)
+                self.communicate(timeout=PATIENCE)
         finally:
             self.kill()
             super().__exit__(*error)

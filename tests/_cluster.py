@@ -19,7 +19,7 @@ import urllib.request
 from typing import Any
 
 from _resp import Error, Resp
-from _tap import Failure, poll
+from _tap import PATIENCE, SHORT_PATIENCE, Failure, poll
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 ASTERIAS = os.environ.get("ASTERIAS", str(ROOT / "build/release/asterias"))
@@ -73,7 +73,7 @@ def free_ports(count):
     raise RuntimeError("no free ports")
 
 
-def run(*arguments, timeout=60, program=ASTERIAS, code=None, **keywords):
+def run(*arguments, timeout=PATIENCE, program=ASTERIAS, code=None, **keywords):
     """One call of the program to its end: its CompletedProcess with text. With `code`, that must be
     its exit code."""
     line = [program, *map(str, arguments)]
@@ -93,7 +93,7 @@ def preloadable(name, directory):
     library, source = f"{directory}/{name}.so", ROOT / f"tests/{name}.c"
     compiler = next(filter(shutil.which, ("clang-19", "clang", "gcc")))
     line = [compiler, "-O2", "-shared", "-fPIC", "-o", library, source, "-ldl"]
-    subprocess.run(line, check=True, timeout=60)
+    subprocess.run(line, check=True, timeout=PATIENCE)
     return library
 
 
@@ -188,7 +188,7 @@ class Node:
             self.process.wait()
         self.process = None
 
-    def terminate(self, seconds=10):
+    def terminate(self, seconds=SHORT_PATIENCE):
         """Sends SIGTERM, and returns the exit code."""
         self.process.terminate()
         code = self.process.wait(seconds)
@@ -230,16 +230,16 @@ class Node:
         offset = self.options[self.options.index("--sentinel-port-offset") + 1]
         return self.host, self.resp[1] + int(offset)
 
-    def resp_client(self, timeout=10.0):
+    def resp_client(self, timeout=SHORT_PATIENCE):
         return Resp(self.resp, timeout)
 
     def call(self, *words):
         """One command over a new connection. An error reply is raised."""
-        with self.resp_client(120) as client:
+        with self.resp_client(PATIENCE) as client:
             return client.call(*words)
 
 
-def fetch(address, path, timeout=5.0):
+def fetch(address, path, timeout=SHORT_PATIENCE):
     with urllib.request.urlopen(f"http://{address[0]}:{address[1]}{path}", timeout=timeout) as page:
         return page.read().decode()
 
@@ -308,7 +308,7 @@ class Cluster:
         try:
             for node in self.nodes:
                 node.start()
-            self.wait_ready(60)
+            self.wait_ready()
         except BaseException:
             self.__exit__(*sys.exc_info())
             raise
@@ -328,7 +328,7 @@ class Cluster:
         """Starts these nodes, and waits until all running ones serve."""
         for node in nodes:
             node.start()
-        self.wait_ready(120)
+        self.wait_ready()
 
     def restart(self, *nodes):
         kill_together(nodes)
@@ -347,7 +347,7 @@ class Cluster:
         node.open_doors(*doors)
         self.nodes.append(node)
         node.start()
-        poll(lambda: self.answers(node), 60, f"{node} serving")
+        poll(lambda: self.answers(node), PATIENCE, f"{node} serving")
         return node
 
     def endpoints(self):
@@ -366,7 +366,7 @@ class Cluster:
                     views[group["keyspace"]] = max(views.get(group["keyspace"], view), view)
         return views
 
-    def leader(self, keyspace="default", seconds=20):
+    def leader(self, keyspace="default", seconds=PATIENCE):
         """The running node that leads this keyspace, as it says itself."""
 
         def leading():
@@ -394,7 +394,7 @@ class Cluster:
         leader = self.leader(keyspace)
         return [node for node in self.running() if node is not leader]
 
-    def wait_ready(self, seconds=30):
+    def wait_ready(self, seconds=PATIENCE):
         """Every running node has answered a read of every keyspace."""
         for node in self.running():
             for name in ["default", *self.keyspaces]:
@@ -422,7 +422,7 @@ class Cluster:
                     f"{node} ended with {node.process.returncode}: {last_lines(node.log())}"
                 )
 
-    def expect_serving(self, seconds=10):
+    def expect_serving(self, seconds=SHORT_PATIENCE):
         """A write through each node must be readable through the next one."""
         self.expect_alive()
         nodes = self.running()

@@ -9,7 +9,7 @@ import struct
 
 from _cli import REFUSED
 from _cluster import last_lines, run
-from _tap import Failure, poll
+from _tap import PATIENCE, Failure, poll
 
 SEGMENT_FIELDS = [
     ("magic", 0),
@@ -210,8 +210,8 @@ def check_content(cluster, content, *nodes):
     """Each of the nodes returns these values."""
     keys = list(content)
     for node in nodes:
-        poll(lambda: cluster.answers(node), 30, f"an answer of {node}")
-        with node.resp_client(60) as client:
+        poll(lambda: cluster.answers(node), PATIENCE, f"an answer of {node}")
+        with node.resp_client(PATIENCE) as client:
             for at in range(0, len(keys), 50):
                 found = zip(keys[at:], client.call("MGET", *keys[at : at + 50]))
                 assert [key for key, value in found if value != content[key]] == [], str(node)
@@ -220,7 +220,7 @@ def check_content(cluster, content, *nodes):
 def serves(cluster, node):
     """Waits until a starting node serves or has ended, and returns which."""
     try:
-        return poll(lambda: cluster.answers(node), 30, f"an answer or the end of {node}")
+        return poll(lambda: cluster.answers(node), PATIENCE, f"an answer or the end of {node}")
     except Failure:
         if node.alive():
             raise
@@ -229,7 +229,7 @@ def serves(cluster, node):
 
 def expect_refusal(node, *texts):
     """The node ends with the exit code that tells a supervisor not to start it again."""
-    assert node.process.wait(60) == REFUSED, last_lines(node.log())
+    assert node.process.wait(PATIENCE) == REFUSED, last_lines(node.log())
     node.kill()
     for text in texts:
         assert text in node.log()

@@ -16,9 +16,8 @@ from _cli import asterias
 from _cluster import fetch_json
 from _kafka import read_all, servers
 from _locks import surely
-from _tap import Failure, poll
+from _tap import PATIENCE, Failure, poll
 
-PATIENCE = 120
 PAUSE = 0.02  # between two writes, so that a small machine can serve all ports
 PORTS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3")
 

@@ -15,13 +15,12 @@ from typing import IO, Any
 
 from _background import Child
 from _cluster import HOST, free_ports
-from _tap import poll
+from _tap import PATIENCE, poll
 
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # its handlers may hang when a test starts a process
 
 Address = tuple[str, int]
 Message = dict[str, Any]
-PATIENCE = 60  # seconds; only a hang meets it
 # For Cluster: a command outlasts a machine that stands still for some seconds.
 WITH_PORT: dict[str, Any] = {"etcd": True, "options": ["--command-timeout", "30s"]}
 NO_PROXY = [("grpc.enable_http_proxy", 0)]

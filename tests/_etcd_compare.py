@@ -3,8 +3,8 @@ and compares the answers, the errors, the revisions and the history that a watch
 import random
 from typing import Any
 
-from _etcd import ALL_KEYS, NO_PROXY, PATIENCE, Address, Message, Refused, Routes, b64
-from _tap import Failure
+from _etcd import ALL_KEYS, NO_PROXY, Address, Message, Refused, Routes, b64
+from _tap import PATIENCE, Failure
 
 # isort: split
 import grpc

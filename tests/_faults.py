@@ -10,7 +10,7 @@ from _cluster import kill_together, last_lines
 from _load import NEVER_HAPPENED, answer_probes, late_probes
 from _resp import Error
 from _sandbox import MIB, Unavailable
-from _tap import Failure, expect, poll
+from _tap import PATIENCE, SHORT_PATIENCE, Failure, expect, poll
 
 BULK = "b" * MIB
 BULK_KEYS, BULK_MIB = 8, 160  # more than a journal holds in the segments that it has prepared
@@ -114,7 +114,7 @@ class Arena:
             yield
         finally:
             halt.set()
-            thread.join(30)
+            thread.join(SHORT_PATIENCE)
 
 
 @dataclasses.dataclass
@@ -206,7 +206,7 @@ def crash_loop(arena):
 @fault("drain_leader")
 def drain_leader(arena):
     node = arena.leader()
-    code = node.terminate(20)
+    code = node.terminate(SHORT_PATIENCE)
     expect(code == 0, f"{node} ended with {code} after SIGTERM")
     yield f"SIGTERM to {node}, the leader"
     arena.revive(node)
@@ -409,7 +409,7 @@ def failing(arena, node, **how):
     disk = arena.disks[node.index]
     disk.set(**how)
     try:
-        poll(lambda: not node.alive(), 30, f"{node} ends after its disk has failed")
+        poll(lambda: not node.alive(), SHORT_PATIENCE, f"{node} ends after its disk has failed")
     except Failure as error:
         views = [(str(other), other.status()) for other in arena.cluster.running()]
         raise Failure(f"{error}; it met {disk.met()[1]} errors; {views}") from error
@@ -457,7 +457,9 @@ def write_bulk(arena, nodes):
 def full_disk(arena, nodes):
     """Fills the disks of these nodes, and returns the result of write_bulk()."""
     for node in arena.cluster.running():  # an earlier fault may have just started one again
-        poll(lambda: attempt(node, "SET", "before", "1")[0] == "OK", 40, f"{node} takes writes")
+        poll(
+            lambda: attempt(node, "SET", "before", "1")[0] == "OK", PATIENCE, f"{node} takes writes"
+        )
     for node in nodes:
         arena.mortal.add(node)
         volume = arena.volumes[node.index]
@@ -474,7 +476,11 @@ def clear_disks(arena, nodes):
         arena.revive(node)
         arena.mortal.discard(node)
     for node in nodes:
-        poll(lambda: attempt(node, "SET", "cleared", "1")[0] == "OK", 40, f"{node} takes writes")
+        poll(
+            lambda: attempt(node, "SET", "cleared", "1")[0] == "OK",
+            PATIENCE,
+            f"{node} takes writes",
+        )
     for at in range(BULK_KEYS):
         attempt(nodes[0], "DEL", f"bulk{at}")
 
@@ -485,7 +491,11 @@ def full_follower(arena):
     node = arena.prng.choice([other for other in arena.holders() if other is not leader])
     done, _ = full_disk(arena, [node])
     if node.alive():
-        poll(lambda: attempt(node, "GET", "ready")[1] is None, 20, f"a read through full {node}")
+        poll(
+            lambda: attempt(node, "GET", "ready")[1] is None,
+            SHORT_PATIENCE,
+            f"a read through full {node}",
+        )
     yield f"the disk of {node} is full; {done} MiB written since"
     clear_disks(arena, [node])
 

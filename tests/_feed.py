@@ -3,7 +3,7 @@ import urllib.parse
 
 from _cluster import run
 from _http import Http
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def page(node, **query):
@@ -13,7 +13,7 @@ def page(node, **query):
 def keep_history(cluster, *options, keyspace="default"):
     node = cluster.nodes[0]
     run("keyspace", "set", keyspace, *options, "--node", "%s:%d" % node.http, code=0)
-    poll(lambda: page(node, keyspace=keyspace)["history"], 20, "the history is on")
+    poll(lambda: page(node, keyspace=keyspace)["history"], PATIENCE, "the history is on")
 
 
 def read(node, cursor, count, **query):

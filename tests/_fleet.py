@@ -5,6 +5,7 @@ import hashlib
 import os
 
 from _mqtt import Wire, hello
+from _tap import PATIENCE
 
 
 def secret_of(number):
@@ -23,7 +24,7 @@ def write_passwords(path, count, hash_of=mosquitto_hash):
     return path
 
 
-def log_in_together(address, numbers, seconds=60):
+def log_in_together(address, numbers, seconds=PATIENCE):
     """Sends all CONNECTs before it reads an answer. Counts the return codes, with None for none."""
     devices = []
     for number in numbers:

@@ -5,7 +5,7 @@ from typing import Any
 
 from _cluster import Node
 from _locks import surely
-from _tap import poll
+from _tap import PATIENCE, poll
 from _web import QuietHandler, WebServer
 
 Json = dict[str, Any]
@@ -72,7 +72,8 @@ def shown(node: Node, name: str, run: str = "r") -> Json:
 
 def ended(node: Node, name: str, run: str = "r") -> Json:
     """The run, when it has ended or is stuck."""
-    return json.loads(poll(lambda: surely(node, "FLOW.WAIT", name, run, 1000), 60, f"{name} ends"))
+    shown = poll(lambda: surely(node, "FLOW.WAIT", name, run, 1000), PATIENCE, f"{name} ends")
+    return json.loads(shown)
 
 
 def states(run: Json) -> list[str]:

@@ -4,7 +4,7 @@ import json
 import shutil
 
 from _cluster import Cluster, run
-from _tap import poll
+from _tap import LONG_PATIENCE, SHORT_PATIENCE, poll
 
 
 def command(node, *words, code=0):
@@ -29,7 +29,7 @@ class Growing(Cluster):
         super().__init__(nodes=1, keyspaces=["orders"])
 
     def settle(self):
-        poll(lambda: listed(self.running()[-1])["settled"], 300, "the end of all moves")
+        poll(lambda: listed(self.running()[-1])["settled"], LONG_PATIENCE, "the end of all moves")
         return holders(self.running()[-1])
 
     def to_three(self):
@@ -53,7 +53,7 @@ class Growing(Cluster):
         command(first, "node", "drain", 1)
         assert listed(first)["nodes"][0]["copies"] == 0, "copies on the drained node"
         command(first, "node", "remove", 1)
-        assert first.process.wait(20) == 0, "exit code of the removed node"
+        assert first.process.wait(SHORT_PATIENCE) == 0, "exit code of the removed node"
         first.process = None
 
     def kill_one(self):
@@ -61,7 +61,11 @@ class Growing(Cluster):
         last = self.nodes[-1]
         command(last, "config", "set", "replace-after", "3s")
         self.nodes[1].kill()
-        poll(lambda: listed(last)["nodes"][0].get("bytes_left") == 0, 300, "its replacement")
+        poll(
+            lambda: listed(last)["nodes"][0].get("bytes_left") == 0,
+            LONG_PATIENCE,
+            "its replacement",
+        )
         assert self.settle() == dict.fromkeys(["system", "default", "orders"], [3, 4, 5])
         command(last, "node", "remove", 2)
         assert [each["node"] for each in listed(last)["nodes"]] == [3, 4, 5]
@@ -73,7 +77,7 @@ class Growing(Cluster):
         shutil.rmtree(node.data)
         node.join = self.nodes[4]
         node.start()
-        assert (node.process.wait(30), "--replace 4" in node.log()) == (5, True)
+        assert (node.process.wait(SHORT_PATIENCE), "--replace 4" in node.log()) == (5, True)
         node.options = ["--replace", "4"]
         self.revive(node)
         assert self.settle() == dict.fromkeys(["system", "default", "orders"], [3, 4, 5])

@@ -4,7 +4,7 @@ import http.client
 import json
 import socket
 
-from _tap import equal, expect
+from _tap import SHORT_PATIENCE, equal, expect
 
 
 def as_json(data):
@@ -43,9 +43,9 @@ class Http:
     def __init__(self, node, tls=None, **headers):
         self.headers = headers
         if tls:
-            self.link = http.client.HTTPSConnection(*node.http, timeout=30, context=tls)
+            self.link = http.client.HTTPSConnection(*node.http, timeout=SHORT_PATIENCE, context=tls)
         else:
-            self.link = http.client.HTTPConnection(*node.http, timeout=30)
+            self.link = http.client.HTTPConnection(*node.http, timeout=SHORT_PATIENCE)
 
     def send(self, method, path, body=None, **headers):
         named = {name.replace("_", "-"): text for name, text in (self.headers | headers).items()}
@@ -69,7 +69,7 @@ class Http:
 
 def raw(node, data):
     """The answer to exactly these bytes."""
-    with socket.create_connection(node.http, timeout=30) as link:
+    with socket.create_connection(node.http, timeout=SHORT_PATIENCE) as link:
         link.sendall(data)
         response = http.client.HTTPResponse(link)
         response.begin()

@@ -13,6 +13,7 @@ import h2.config
 import h2.connection
 import h2.events
 from _cluster import HOST, free_ports
+from _tap import PATIENCE
 
 
 @dataclasses.dataclass
@@ -173,5 +174,5 @@ class GrpcService:
         ended = threading.Event()
         context.add_callback(ended.set)
         self.events.put(context.time_remaining())
-        self.events.put(ended.wait(60))
+        self.events.put(ended.wait(PATIENCE))
         return b""

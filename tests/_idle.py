@@ -7,6 +7,8 @@ import socket
 import ssl
 import time
 
+from _tap import LONG_PATIENCE
+
 PING = b"*1\r\n$4\r\nPING\r\n"
 PER_SOURCE = 20_000  # connections from one address of 127/8: it has no more ports than 28,232
 
@@ -67,7 +69,7 @@ class Idle:
         self.coming, self.held = {}, {}
         self.epoll.close()
 
-    def open(self, count, seconds=300):
+    def open(self, count, seconds=LONG_PATIENCE):
         """So many more; TimeoutError if they are not all answered or refused within this time."""
         deadline = time.monotonic() + seconds
         while count or self.coming:

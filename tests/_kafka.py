@@ -11,13 +11,11 @@ import uuid
 import _kafka_messages
 import confluent_kafka
 from _cluster import Cluster, run
-from _tap import poll
+from _tap import PATIENCE, poll
 from kafka.protocol import admin, fetch, metadata, offset, produce
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka.record.memory_records import MemoryRecords
 from kafka.record.util import calc_crc32c
-
-PATIENCE = 60
 
 
 def new_name(prefix="t"):

@@ -8,7 +8,7 @@ import time
 
 from _cluster import BUILD, run
 from _resp import Error, Resp, encode
-from _tap import Failure, poll
+from _tap import LONG_PATIENCE, PATIENCE, SHORT_PATIENCE, Failure, poll
 
 CLIENTS = 9
 KEYS = (("s", 8), ("c", 4), ("p", 8))  # registers, counters, pairs
@@ -154,7 +154,7 @@ class Load:
     def __exit__(self, *_):
         self.halt.set()
         for thread in self.threads:
-            thread.join(30)
+            thread.join(SHORT_PATIENCE)
 
     def end(self):
         """After the threads: none of them hangs, and none was told what it could not understand."""
@@ -241,11 +241,11 @@ class Load:
                 client.address = nodes[at].resp
             self.halt.wait(0.01)  # a dead node's port refuses at once; this is no race
 
-    def wait_for(self, more, what, seconds=40):
+    def wait_for(self, more, what, seconds=PATIENCE):
         wanted = self.done + more
         poll(lambda: self.done >= wanted, seconds, f"{more} operations {what}")
 
-    def wait_for_everybody(self, more, what, seconds=40):
+    def wait_for_everybody(self, more, what, seconds=PATIENCE):
         wanted = [count + more for count in self.answered]
         poll(
             lambda: all(found >= least for found, least in zip(self.answered, wanted)),
@@ -282,7 +282,7 @@ def read_all(nodes, history, keys, number):
     for node_at, node in enumerate(nodes):
         client = Client(history, 1000 + number, node.resp)
         for key in keys[node_at :: len(nodes)]:
-            poll(lambda: readable(client, key), 30, f"a final read of {key} through {node}")
+            poll(lambda: readable(client, key), PATIENCE, f"a final read of {key} through {node}")
             found[key] = client.answer
         if client.link:
             client.drop()
@@ -298,7 +298,7 @@ def readable(client, key):
 
 def check_history(history, path):
     history.write(path)
-    return run(path, program=f"{BUILD}/check-history", timeout=300)
+    return run(path, program=f"{BUILD}/check-history", timeout=LONG_PATIENCE)
 
 
 def judge(history, path, seed):

@@ -5,16 +5,16 @@ import pathlib
 import time
 
 from _resp import Error, encode
-from _tap import poll
+from _tap import PATIENCE, poll
 
 LONG = 600_000  # a lease that no test outlasts
 
 
 def surely(node, *words):
     """The reply, or a lasting error, of a command that may be repeated."""
-    deadline = time.monotonic() + 60
+    deadline = time.monotonic() + PATIENCE
     while True:
-        with node.resp_client(30) as client:
+        with node.resp_client() as client:
             client.send(encode(*words))
             reply = client.reply()
         passes = isinstance(reply, Error) and reply.code in ("TRYAGAIN", "CLUSTERDOWN", "UNKNOWN")
@@ -54,7 +54,7 @@ def await_queue(node, name, length):
     def waiting():
         return fields(surely(node, "LOCK.DESCRIBE", name) or []).get("waiting")
 
-    poll(lambda: waiting() == length, 60, f"{length} wait for {name}")
+    poll(lambda: waiting() == length, PATIENCE, f"{length} wait for {name}")
 
 
 def signal_runner(runner, program, number):

@@ -31,5 +31,5 @@ def lost(site: Site, network: _sandbox.Network, node: Node, how: str) -> Iterato
     yield
     network.heal()
     node.start() if how == "killed" else send(family, signal.SIGCONT)
-    site.cluster.wait_ready(120)
+    site.cluster.wait_ready()
     site.away = []

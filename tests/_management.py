@@ -5,8 +5,8 @@ import json
 import urllib.parse
 from typing import Any, NamedTuple
 
-from _amqp import PATIENCE, Address
-from _tap import poll
+from _amqp import Address
+from _tap import PATIENCE, poll
 
 
 class Answer(NamedTuple):

@@ -11,7 +11,7 @@ import re
 from _cluster import ROOT, Cluster, fetch
 from _locks import surely
 from _sql import Site
-from _tap import poll
+from _tap import PATIENCE, poll
 
 METRICS = ROOT / "docs/reference/metrics.md"
 HEAD = "| name | type | labels | meaning |\n|---|---|---|---|\n"
@@ -25,7 +25,9 @@ def node_with_every_metric():
         # A node has the metrics of PostgreSQL only after it has seen a server.
         node, server = site.nodes[0], ("sql/shop/databases", "sql-db-shop")
         surely(node, "SERVICE.REGISTER", *server, "127.0.0.1", 0, "ATTRIBUTE", "copies", 1)
-        poll(lambda: node.metric("asterias_sql_missing_copies"), 60, "the metrics of a server")
+        poll(
+            lambda: node.metric("asterias_sql_missing_copies"), PATIENCE, "the metrics of a server"
+        )
         surely(node, "SERVICE.DEREGISTER", *server)
         yield node
 

@@ -3,9 +3,7 @@ from typing import Any
 
 from _cluster import Cluster, Node, run
 from _resp import Error, Resp, attempt, pipeline
-from _tap import poll
-
-PATIENCE = 60
+from _tap import PATIENCE, poll
 
 
 def number_of(node: Node) -> int:

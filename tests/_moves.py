@@ -3,7 +3,7 @@ import json
 import time
 
 from _http import Http
-from _tap import expect, poll
+from _tap import PATIENCE, expect, poll
 
 MOVED = "asterias_keyspace_moved_bytes_total"
 BEGUN = " move into "  # in the log
@@ -30,10 +30,10 @@ def phases_at(mover):
     The steps to "retiring" and to "released" show only as a new generation of the catalogue.
     """
     http = Http(mover)
-    _, before = poll(lambda: layout(http), 120, "a leader of the catalogue")
+    _, before = poll(lambda: layout(http), PATIENCE, "a leader of the catalogue")
     begun, moved = mover.log().count(BEGUN), mover.metric(MOVED)
     phase, last = None, 0
-    end = time.monotonic() + 120
+    end = time.monotonic() + PATIENCE
     while True:
         yield phase
         expect(time.monotonic() < end, f"the move stays in the phase '{phase}'")

@@ -7,10 +7,9 @@ import struct
 import uuid
 
 import paho.mqtt.client as paho
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from paho.mqtt.properties import Properties, VariableByteIntegers
 
-PATIENCE = 30
 CONNECT, CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP = range(1, 8)
 SUBSCRIBE, SUBACK, UNSUBSCRIBE, UNSUBACK, PINGREQ, PINGRESP, DISCONNECT = range(8, 15)
 NO_LOCAL, KEEPS_RETAIN, IF_NEW, NO_RETAINED = 4, 8, 16, 32
@@ -74,7 +73,7 @@ def message_in(version, flags, body):
 
 class Wire:
     def __init__(self, address, tls=None):
-        self.socket = socket.create_connection(address, PATIENCE)
+        self.socket = socket.create_connection(address, SHORT_PATIENCE)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=address[0])
@@ -174,7 +173,7 @@ def eventually(address, *words, **more):
     """A client of a node that may have no leader yet."""
 
     connect = functools.partial(Client, address, *words, **more)
-    return poll(connect, 2 * PATIENCE, "a connection", ignoring=(OSError, AssertionError))
+    return poll(connect, PATIENCE, "a connection", ignoring=(OSError, AssertionError))
 
 
 @contextlib.contextmanager

@@ -6,7 +6,7 @@ import dns.message
 import dns.query
 import dns.rcode
 from _locks import fields, surely
-from _tap import poll
+from _tap import PATIENCE, poll
 from _web import QuietHandler, WebServer
 
 
@@ -28,7 +28,9 @@ def ask(node, name, kind="A", tcp=False, **options):
     send = dns.query.tcp if tcp else dns.query.udp
 
     attempt = functools.partial(send, query, node.dns[0], port=node.dns[1], timeout=2)
-    return poll(attempt, 60, f"a response for {name}", (dns.exception.Timeout, ConnectionError))
+    return poll(
+        attempt, PATIENCE, f"a response for {name}", (dns.exception.Timeout, ConnectionError)
+    )
 
 
 def records(node, name, kind="A", **options):
@@ -40,7 +42,7 @@ def records(node, name, kind="A", **options):
 
 
 def await_records(node, name, expected, kind="A"):
-    poll(lambda: records(node, name, kind) == expected, 60, f"{name} is {expected} at {node}")
+    poll(lambda: records(node, name, kind) == expected, PATIENCE, f"{name} is {expected} at {node}")
 
 
 class Backend(WebServer):

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from _cluster import ASTERIAS, run
 from _locks import surely
-from _tap import poll
+from _tap import PATIENCE, poll
 
 # Programs that yield the processor would starve on a busy machine.
 JOBS = ["--jobs", "--jobs-nice", "0", "--jobs-memory", "2GiB"]
@@ -28,7 +28,7 @@ def words_for(node, verb, *words):
 
 
 def job(node, verb, *words, code=0, **keywords):
-    done = run(*words_for(node, verb, *words), timeout=120, **keywords)
+    done = run(*words_for(node, verb, *words), timeout=PATIENCE, **keywords)
     assert code is None or done.returncode == code, done.stdout[-999:] + done.stderr
     return done
 
@@ -42,7 +42,7 @@ def show(node, name):
 
 
 def until(node, name, holds):
-    return poll(lambda: holds(now := show(node, name)) and now, 90, f"the state of {name}")
+    return poll(lambda: holds(now := show(node, name)) and now, PATIENCE, f"the state of {name}")
 
 
 def nodes_in(program, state):

@@ -9,7 +9,7 @@ import threading
 from _cluster import preloadable
 from _damage import varint
 from _frames import crc32c
-from _tap import Failure
+from _tap import PATIENCE, Failure
 
 HEADER_BYTES = 48
 BEFORE_LENGTH_ENDS = 12  # length, its checksum, the checksum of the rest
@@ -168,7 +168,7 @@ class Hold:
     def __call__(self, frame):
         if frame.group == self.group and frame.kind == PIECE and self.wanted(frame):
             self.reached.set()
-            self.go_on.wait(60)
+            self.go_on.wait(PATIENCE)
 
     def release(self):
         self.go_on.set()

@@ -15,7 +15,7 @@ import threading
 from _cluster import HOST, run
 from _redis_server import redis_server
 from _resp import Error, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 FAR = 4_000_000_000_000  # a deadline
 EDGES = [sign * 2**bits for bits in (7, 12, 15, 23, 31, 62) for sign in (1, -1)]
@@ -74,7 +74,7 @@ def redis(file, program="redis-server"):
     """Yields the address of a server that has loaded the file, if it exists, and saves to it."""
     options = ["--databases", 17, "--dir", file.parent, "--dbfilename", file.name]
     with redis_server(*options, program=program) as address:
-        poll(lambda: isinstance(send(address, [("DBSIZE",)])[0], int), 30, f"loading {file}")
+        poll(lambda: isinstance(send(address, [("DBSIZE",)])[0], int), PATIENCE, f"loading {file}")
         yield address
 
 

@@ -6,7 +6,7 @@ import tempfile
 
 from _background import Child
 from _cluster import HOST, free_ports
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 @contextlib.contextmanager
@@ -17,7 +17,7 @@ def redis_server(*options, program="redis-server"):
         words = ["--bind", HOST, "--port", port, "--save", "", "--dir", directory, *options]
         command = [program, *map(str, words)]
         with Child(command, stdout=subprocess.DEVNULL):
-            poll(lambda: listens(port), 30, "redis-server")
+            poll(lambda: listens(port), PATIENCE, "redis-server")
             yield HOST, port
 
 

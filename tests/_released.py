@@ -18,7 +18,7 @@ from _cli import finished, told
 from _clock import WallClock
 from _cluster import HOST, ROOT, Cluster, port_is_free
 from _resp import Error, pipeline
-from _tap import poll
+from _tap import LONG_PATIENCE, PATIENCE, poll
 
 # The directories of three nodes have each other's addresses. This is the peer port of the first.
 PEER_PORTS = {"three": 27400, "grown": 27591, "facets": 27700, "packs": 27710}
@@ -99,15 +99,17 @@ class Released(Cluster):
             self.when_ended.append(lambda: os.close(turn))
             fcntl.flock(turn, fcntl.LOCK_EX)
         ports = [node.peer[1] for node in self.nodes]
-        poll(lambda: all(map(port_is_free, ports)), 300, f"free ports {ports}")
+        poll(lambda: all(map(port_is_free, ports)), LONG_PATIENCE, f"free ports {ports}")
 
     def finalize(self):
         """Ends the upgrade, and waits until every node knows that."""
         first = self.nodes[0]
         assert not told(first, "upgrade")["finalized"]
-        poll(lambda: finished(first, "upgrade", "finalize").returncode == 0, 60, "the upgrade")
+        poll(
+            lambda: finished(first, "upgrade", "finalize").returncode == 0, PATIENCE, "the upgrade"
+        )
         for node in self.nodes:
-            poll(lambda: told(node, "upgrade")["finalized"], 60, f"the new formats on {node}")
+            poll(lambda: told(node, "upgrade")["finalized"], PATIENCE, f"the new formats on {node}")
 
 
 def ask_all(client, commands):
@@ -138,7 +140,7 @@ def value_of(client, key):
 def differences(node, wanted):
     """What is not as listed when a client asks this node for all of it, in words."""
     wrong = []
-    with node.resp_client(60) as client:
+    with node.resp_client(PATIENCE) as client:
         for database, keys in wanted.items():
             client.call("SELECT", database)
             size = client.call("DBSIZE")
@@ -167,7 +169,7 @@ def pack(archive, folder, name, listed):
     }
     pathlib.Path(folder, f"{name}.json").write_text(json.dumps(text, indent=0) + "\n")
     for journal in pathlib.Path(folder, name).rglob("*.journal"):  # mostly zeros
-        subprocess.run(["fallocate", "--dig-holes", str(journal)], check=True, timeout=60)
+        subprocess.run(["fallocate", "--dig-holes", str(journal)], check=True, timeout=PATIENCE)
     sparse = ["tar", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner"]
     left_out = [
         "--no-wildcards-match-slash",

@@ -9,6 +9,7 @@ from _cli import told
 from _cluster import Cluster
 from _released import ask_all, differences, pack
 from _resp import Error
+from _tap import PATIENCE
 
 DEADLINE = 4_102_444_800_000  # 2100-01-01, in Unix milliseconds
 YEAR = 365 * 24 * 3_600_000
@@ -78,7 +79,7 @@ def write(archive):
         for part in (0, 1):
             for database, keys in listed.items():
                 commands, left = (collections if database else strings)(part)
-                with node.resp_client(60) as client:
+                with node.resp_client(PATIENCE) as client:
                     replies = ask_all(client, [("SELECT", database), *commands])
                 assert not [reply for reply in replies if isinstance(reply, Error)]
                 keys.update(left)

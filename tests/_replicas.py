@@ -1,13 +1,13 @@
 """Orders for the replicas of a keyspace."""
 from _cluster import run
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def change_replica(cluster, node, *order, keyspace="default"):
     door = "{}:{}".format(*cluster.nodes[0].http)
     words = ["--keyspace", keyspace, "--node", node.status()["node"], "--node-address", door]
-    poll(lambda: run("replica", *order, *words).returncode == 0, 60, f"replica {order[0]}")
+    poll(lambda: run("replica", *order, *words).returncode == 0, PATIENCE, f"replica {order[0]}")
 
 
 def lead_from_snapshot(cluster, keyspace, filler):
@@ -25,7 +25,7 @@ def lead_from_snapshot(cluster, keyspace, filler):
         change_replica(cluster, heir, "add", keyspace=keyspace)
         return heir.metric(installed) > before
 
-    poll(gets_a_snapshot, 120, "a snapshot")
+    poll(gets_a_snapshot, PATIENCE, "a snapshot")
     change_replica(cluster, heir, "transfer", keyspace=keyspace)
     assert cluster.leader(keyspace) is heir
     return heir

@@ -2,6 +2,8 @@
 say exactly which bytes were sent."""
 import socket
 
+from _tap import SHORT_PATIENCE
+
 
 class Error(Exception):
     """An error reply, without its '-'."""
@@ -25,7 +27,7 @@ def encode(*arguments):
 
 
 class Resp:
-    def __init__(self, address, timeout=10.0):
+    def __init__(self, address, timeout=SHORT_PATIENCE):
         self.socket = socket.create_connection(address, timeout=timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.unread = b""
@@ -119,7 +121,7 @@ def refusal(client, *words):
 
 def send(address, commands):
     """Sends the commands over a new connection, and returns the replies, among them errors."""
-    with Resp(address, 30) as client, client.socket.makefile("rb") as file:
+    with Resp(address) as client, client.socket.makefile("rb") as file:
         # Resp itself copies all unread bytes for each item, which is slow for long replies.
         client._line, client._exactly = lambda: file.readline()[:-2], file.read
         return pipeline(client, *commands)

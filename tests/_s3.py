@@ -9,10 +9,9 @@ import zlib
 import boto3
 import botocore.config
 import botocore.exceptions
-from _tap import poll
+from _tap import PATIENCE, poll
 
 MIB = 2**20
-PATIENCE = 120
 ANY_KEY = ("any", "thing")
 ISOLATION = {
     "AWS_EC2_METADATA_DISABLED": "true",

@@ -10,6 +10,8 @@ import subprocess
 import sys
 import threading
 
+from _tap import PATIENCE
+
 MARK = "TEST_SANDBOX"
 NET = "10.77.0."
 GATEWAY = NET + "254"
@@ -22,7 +24,9 @@ class Unavailable(Exception):
 
 def tell(*command):
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run(
+            command, capture_output=True, text=True, timeout=PATIENCE, check=False
+        )
     except OSError as error:  # it is not installed
         raise Unavailable(str(error)) from error
     if done.returncode != 0:

@@ -14,7 +14,7 @@ import _proxy
 from _cluster import Cluster, Node, free_ports, run
 from _relay import Address, Server
 from _resp import Error, Resp
-from _tap import Failure, poll
+from _tap import PATIENCE, Failure, poll
 
 
 def text_of(address: Address) -> str:
@@ -109,7 +109,7 @@ class SecureCluster(Cluster):
         return done.stderr
 
     def wait_well(self) -> None:
-        poll(lambda: self.operator.tries("why").returncode == 0, 60, "all is well")
+        poll(lambda: self.operator.tries("why").returncode == 0, PATIENCE, "all is well")
 
 
 class Writers:
@@ -152,7 +152,11 @@ class Writers:
 
     def wait_for_more(self, writes: int = 5) -> None:
         goal = {node: count + writes for node, count in self.counts.items()}
-        poll(lambda: self.failures or all(self.counts[n] >= goal[n] for n in goal), 60, "writes")
+        poll(
+            lambda: self.failures or all(self.counts[n] >= goal[n] for n in goal),
+            PATIENCE,
+            "writes",
+        )
 
 
 class Capture(Server):
@@ -194,7 +198,7 @@ class Capture(Server):
         # Either this command is forwarded to the last node, or its entry is sent there.
         with connect(cluster.nodes[0]) as client:
             client.call("SET", word + b"-key", value)
-        poll(lambda: self.size() > before + len(value), 30, "the value in the capture")
+        poll(lambda: self.size() > before + len(value), PATIENCE, "the value in the capture")
 
 
 def close_under_load(cluster: Cluster, capture: Capture, writes: int) -> Operator:
@@ -215,7 +219,9 @@ def close_under_load(cluster: Cluster, capture: Capture, writes: int) -> Operato
             assert operator.asks("secure", "--finish")["stage"] == "closed"
             secured.wait_for_more(writes)
         assert secured.failures == []
-        poll(lambda: len(plain.failures) == len(cluster.nodes), 30, "the end of plain clients")
+        poll(
+            lambda: len(plain.failures) == len(cluster.nodes), PATIENCE, "the end of plain clients"
+        )
     capture.write_through(cluster, login.connect, b"after")
     for secret in (b"after-key", b"after-value", b"PRIVATE KEY", login.password.encode()):
         assert not capture.shows(secret), secret

@@ -9,9 +9,9 @@ import threading
 import time
 
 from _cluster import ASTERIAS, ROOT
-from _tap import Failure, poll
+from _tap import LONG_PATIENCE, Failure, poll
 
-PATIENCE = 300
+PATIENCE = LONG_PATIENCE
 
 
 @contextlib.contextmanager

@@ -3,7 +3,7 @@ import json
 from typing import Any
 
 from _cluster import Cluster, run
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def site(cluster: Cluster, *words: object, code: int = 0) -> Any:
@@ -14,7 +14,7 @@ def site(cluster: Cluster, *words: object, code: int = 0) -> Any:
 
 
 def await_phase(cluster: Cluster, phase: str) -> None:
-    poll(lambda: site(cluster)["phase"] == phase, 60, f"the phase {phase}")
+    poll(lambda: site(cluster)["phase"] == phase, PATIENCE, f"the phase {phase}")
 
 
 def await_copy(cluster: Cluster) -> None:
@@ -24,7 +24,7 @@ def await_copy(cluster: Cluster) -> None:
         status = site(cluster)
         return status["phase"] == "following" and "lag_ms" in status
 
-    poll(has_moment, 60, "the first copy")
+    poll(has_moment, PATIENCE, "the first copy")
 
 
 class Standby(Cluster):

@@ -13,9 +13,9 @@ import time
 
 import psycopg2
 from _cluster import HOST, free_ports, run
-from _tap import poll
+from _tap import LONG_PATIENCE, poll
 
-PATIENCE = 240
+PATIENCE = LONG_PATIENCE
 DOORS = ("etcd", "sql", "sql_read")
 OPTIONS = ("--jobs", "--jobs-nice", "0", "--jobs-memory", "4GiB")
 

@@ -12,7 +12,7 @@ import urllib.parse
 
 from _background import Child
 from _cluster import HOST, free_ports, port_is_free
-from _tap import poll
+from _tap import PATIENCE, poll
 from _web import QuietHandler, WebServer
 
 READS = ("GET", "HEAD", "PROPFIND")
@@ -39,7 +39,7 @@ def environment(**remote):
 def serving(command, port):
     with open("server.log", "ab") as log:
         with Child(command, env=environment(), stdout=log, stderr=log):
-            poll(lambda: not port_is_free(port), 120, command[0])
+            poll(lambda: not port_is_free(port), PATIENCE, command[0])
             yield
 
 
@@ -88,7 +88,7 @@ class S3:
         options += ["-s3.localSocket=s3.socket", "-filer.localSocket=filer.socket"]
         with serving(["weed", "server", *ports, *options], self.port):
             first = ("copy", "users.json", "far:bucket")
-            poll(lambda: self.rclone(*first, check=False) == 0, 120, "a bucket")
+            poll(lambda: self.rclone(*first, check=False) == 0, PATIENCE, "a bucket")
             yield
 
     @staticmethod
@@ -152,7 +152,7 @@ class Handler(QuietHandler):
             page = b"<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"
             return self.answer(200, page)
         if fault in (None, LOST):
-            far = http.client.HTTPConnection(HOST, self.server.behind, 60)
+            far = http.client.HTTPConnection(HOST, self.server.behind, PATIENCE)
             with contextlib.closing(far):
                 far.request(self.command, self.path, body, dict(self.headers))
                 reply = far.getresponse()

@@ -1,5 +1,14 @@
-"""Waiting for a condition, and assertions that also explain themselves outside pytest."""
+"""How long tests wait, waiting for a condition, and assertions that also explain themselves outside
+pytest."""
+import os
 import time
+
+# The seconds for which a test waits for something that must happen. Only a hang takes so long.
+PATIENCE = int(os.environ.get("TEST_PATIENCE") or 120)
+# For work that takes a minute even on a quiet machine, such as that of PostgreSQL.
+LONG_PATIENCE = PATIENCE * 5 // 2
+# For one reply, and for what must happen before a timer of a minute or so would cause it anyway.
+SHORT_PATIENCE = PATIENCE // 4
 
 
 class Failure(Exception):

@@ -7,6 +7,7 @@ import termios
 import tty
 
 from _cluster import ASTERIAS
+from _tap import PATIENCE, SHORT_PATIENCE
 
 
 class Terminal:
@@ -24,7 +25,7 @@ class Terminal:
 
     def read(self):
         """Adds to `output`. Returns False once the command has closed the terminal."""
-        assert select.select([self.descriptor], [], [], 120)[0], self.output
+        assert select.select([self.descriptor], [], [], PATIENCE)[0], self.output
         try:
             more = os.read(self.descriptor, 65536)
         except OSError:  # EIO
@@ -45,4 +46,4 @@ class Terminal:
             pass
         assert termios.tcgetattr(self.descriptor) == self.first_modes
         os.close(self.descriptor)
-        return self.process.wait(20), self.output.decode()
+        return self.process.wait(SHORT_PATIENCE), self.output.decode()

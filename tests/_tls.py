@@ -3,6 +3,7 @@ import ssl
 
 from _cluster import HOST, Cluster, run
 from _resp import Resp
+from _tap import SHORT_PATIENCE
 
 
 def openssl(*words):
@@ -44,7 +45,7 @@ def client_context(folder, name):
 class TlsResp(Resp):
     """A client that trusts the CA in the folder `files`."""
 
-    def __init__(self, node, files, timeout=30.0, version=None):
+    def __init__(self, node, files, timeout=SHORT_PATIENCE, version=None):
         super().__init__(node.resp, timeout)
         context = ssl.create_default_context(cafile=f"{files}/ca.crt")
         if version:
@@ -62,7 +63,7 @@ class Sealed(Cluster):
         for name in ("node", "client"):
             certificate(f"{files}/{name}", name, f"{files}/ca")
         node.options += ["--tls-cert", f"{files}/node.crt", "--tls-key", f"{files}/node.key"]
-        node.resp_client = lambda timeout=30.0: TlsResp(node, files, timeout)
+        node.resp_client = lambda timeout=SHORT_PATIENCE: TlsResp(node, files, timeout)
 
     def cli(self, *words):
         """Returns what redis-cli prints."""

@@ -39,4 +39,4 @@ def is_error(reply, words):
 
 
 def findings(node):
-    return fetch(node.http, "/v1/why", 30)
+    return fetch(node.http, "/v1/why")

@@ -7,7 +7,7 @@ from _backend import Backend, Site
 from _flows import definition, ended
 from _http import Http
 from _locks import surely
-from _tap import poll
+from _tap import PATIENCE, poll
 
 SERVER, CLIENT, PRODUCER, CONSUMER = 2, 3, 4, 5
 FIRST_SPAN, STATE, SECRET = "b7ad6b7169203331", "shop=1,other=2", "s3cr3t"
@@ -77,7 +77,7 @@ class Collector(Backend):
         return [one for body in [*self.accepted] for one in spans_in(body) if one.trace == trace]
 
     def await_spans(self, trace, count):
-        poll(lambda: len(self.spans(trace)) >= count, 30, f"{count} spans")
+        poll(lambda: len(self.spans(trace)) >= count, PATIENCE, f"{count} spans")
         return self.spans(trace)
 
 
@@ -120,7 +120,7 @@ def journey(node, headers):
     def go_on(*command):
         def act(handler):
             given = context_of(handler.headers)
-            poll(lambda: Http(node, **given).command(*command).status == 200, 30, command[0])
+            poll(lambda: Http(node, **given).command(*command).status == 200, PATIENCE, command[0])
             handler.answer()
 
         return act
@@ -136,7 +136,7 @@ def journey(node, headers):
     with shop, mailer, bank:
         secrets = {"authorization": f"Bearer {SECRET}", "cookie": SECRET}
         sites[0].ask("POST", f"/{SECRET}?{SECRET}", SECRET, **secrets, **headers).ok()
-        poll(lambda: len(bank.seen) == 2, 30, "the second attempt")
+        poll(lambda: len(bank.seen) == 2, PATIENCE, "the second attempt")
         assert ended(node, "order", run)["state"] == "completed"
     seen = [context_of(one.headers) for backend in backends for one in backend.seen]
     return context_of(last_record_headers(node, "events")), seen

@@ -14,7 +14,7 @@ from _cluster import Cluster, run
 from _load import NEVER_HAPPENED, History, check_history, judge
 from _moves import has_partitions, order_and_kill
 from _resp import Error, Resp, pipeline
-from _tap import Failure, poll
+from _tap import PATIENCE, Failure, poll
 
 OPTIONS = ["--balance-after", "1s"]
 PARTITIONS = 16
@@ -24,7 +24,6 @@ OPERATIONS_OF_LISTS = 600  # then the clients go on with new lists, so that read
 BALLAST = {f"ballast{i}": f"{i:04}".encode() * 500 for i in range(1000)}  # a copy takes time
 CLIENTS = 6
 PACE = 0.02  # seconds between two operations of a client
-PATIENCE = 120
 
 
 class NotDone(Exception):
@@ -181,7 +180,8 @@ class Trial:
         """A partition that is made while a node is away has two copies, and cannot spare one."""
 
         def can_spare_a_node():
-            groups = [group for node in self.cluster.nodes for group in node.status(60)["groups"]]
+            nodes = self.cluster.nodes
+            groups = [group for node in nodes for group in node.status(PATIENCE)["groups"]]
             sides = [side for group in groups for side in group["membership"].split(", ")]
             majorities = [side for side in sides if side.startswith(("voters", "outgoing"))]
             return all(side.count("@") >= 3 for side in majorities)

@@ -6,6 +6,7 @@ import pathlib
 
 from _cluster import run
 from _http import Http, basic
+from _tap import PATIENCE, SHORT_PATIENCE
 from _tls import certificates, start_with_client_certificates
 
 ROOT_PASSWORD = "root's own secret"
@@ -52,7 +53,7 @@ def admit_by_certificate(cluster, folder, keys):
     close(cluster)
     with logged_in(node, "root") as root:
         root.call("ACL", "SETUSER", "shop", "on", "+@all", keys, "subject=/CN=shop")
-    assert node.terminate(60) == 0
+    assert node.terminate(PATIENCE) == 0
     start_with_client_certificates(node, folder)
 
 
@@ -81,7 +82,7 @@ def configure_users(node, users, settings=""):
     file, connect = pathlib.Path(node.data + ".toml"), node.resp_client
     write_users(file, users, settings)
 
-    def client(timeout=10.0, login=next(iter(users.items()))):
+    def client(timeout=SHORT_PATIENCE, login=next(iter(users.items()))):
         link = connect(timeout)
         link.call("AUTH", *login)
         return link

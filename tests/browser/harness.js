@@ -17,7 +17,8 @@ const { values: flags, positionals } = parseArgs({
 
 export const places = JSON.parse(positionals[0]);
 export const isThorough = flags.thorough;
-export const PATIENCE_MS = 120e3; // beside the other tests, one click has taken over 20 s
+// As PATIENCE of _tap.py. Beside the other tests, one click has taken over 20 s.
+export const PATIENCE_MS = 1000 * (process.env.TEST_PATIENCE || 120);
 export const WIDE = { width: 1440, height: 1064 };
 export const NARROW = { width: 375, height: 812 };
 

@@ -6,7 +6,7 @@ import types
 
 import pytest
 from _cluster import Cluster, run
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import certificate
 from _users import write_users
 
@@ -51,7 +51,9 @@ def locked(pki):
     try:
         cluster.found()
         node.start()
-        poll(lambda: ask("kv", "put", "k", "v", port=node.resp).returncode == 0, 60, "a write")
+        poll(
+            lambda: ask("kv", "put", "k", "v", port=node.resp).returncode == 0, PATIENCE, "a write"
+        )
         yield types.SimpleNamespace(node=node, ask=ask, tls=tls, password=PASSWORD)
     finally:
         cluster.__exit__(None)

@@ -9,7 +9,7 @@ import subprocess
 
 from _cluster import ASTERIAS, ROOT, free_ports, run
 from _resp import Resp
-from _tap import poll
+from _tap import LONG_PATIENCE, PATIENCE, poll
 
 # What the last line of each entry prints. The others only have to succeed.
 PRINTS = {"Redis": "world", "HTTP": "", "etcd": "OK", "AMQP": "greetings", "Kafka": ""}
@@ -53,7 +53,7 @@ def test_the_card_names_every_door_and_its_lines_work(tmp_path):
 
     def works(line, wanted):
         done = subprocess.run(["bash", "-c", line], env=environment, cwd=tmp_path, input="",
-                              capture_output=True, text=True, timeout=240, check=False)
+                              capture_output=True, text=True, timeout=LONG_PATIENCE, check=False)
         print(line, done.stdout[:300], done.stderr)
         return done.returncode == 0 and wanted in done.stdout
 
@@ -67,7 +67,7 @@ def test_the_card_names_every_door_and_its_lines_work(tmp_path):
             *first, last = card[label]
             assert all(works(line, "") for line in first)
             if label in ("DNS", "Proxy"):  # they answer from a copy, which follows a moment later
-                poll(lambda: works(last, wanted), 60, last)
+                poll(lambda: works(last, wanted), PATIENCE, last)
             else:
                 assert works(last, wanted)
         known = re.findall(r"^test +(\S+)", (ROOT / "tools/packages.txt").read_text(), re.M)
@@ -90,7 +90,7 @@ def test_the_card_says_why_a_door_cannot_be_used(tmp_path):
 def test_the_nodes_receive_jobs_paths(tmp_path):
     ports = free_doors()
     with card_of(tmp_path, ports, "--jobs", "--jobs-paths", str(tmp_path)):
-        with Resp(("127.0.0.1", ports["--resp-port"]), 30) as client:
+        with Resp(("127.0.0.1", ports["--resp-port"])) as client:
             assert client.call("CONFIG", "GET", "jobs-paths")[1] == bytes(tmp_path)
 
 

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 from _cluster import ASTERIAS, HOST, ROOT, free_ports, run
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 @pytest.mark.parametrize("folder", ["", "node", "node/lost+found"])
@@ -23,8 +23,12 @@ def test_an_empty_volume_gets_a_closed_cluster(tmp_path, folder):
 
     with subprocess.Popen([*entry, "start"], env=environment) as node:
         try:
-            poll(lambda: ask("health").returncode == 0, 60, "the node is alive")
-            poll(lambda: b"closed" in ask("secure", "status", "--json").stdout, 60, "it is closed")
+            poll(lambda: ask("health").returncode == 0, PATIENCE, "the node is alive")
+            poll(
+                lambda: b"closed" in ask("secure", "status", "--json").stdout,
+                PATIENCE,
+                "it is closed",
+            )
         finally:
             node.terminate()
 

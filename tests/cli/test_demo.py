@@ -11,7 +11,7 @@ import pytest
 from _cli import CHECK_FAILED, DONE, FAILED, USAGE, Background, assert_contains, assert_ended
 from _cluster import run
 from _resp import Resp
-from _tap import poll
+from _tap import LONG_PATIENCE, PATIENCE, SHORT_PATIENCE, poll
 from _terminal import Terminal
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("workdir")]
@@ -39,7 +39,7 @@ def of_kind(events, *kinds):
 
 def exact_run(items, *words):
     """Returns the events of a demo that has counted whole passes of so many items exactly."""
-    done = run("demo", *words, "--json", timeout=300)
+    done = run("demo", *words, "--json", timeout=LONG_PATIENCE)
     assert_ended(done, DONE)
     events = [json.loads(line) for line in done.stdout.splitlines()]
     result = of_kind(events, "result")[-1]
@@ -95,9 +95,11 @@ class Demo(Background):
         return next(event for event in map(json.loads, self.stdout) if event["event"] == kind)
 
     def assert_ends(self, code, keeps_data=None):
-        assert self.wait(60) == code
+        assert self.wait(PATIENCE) == code
         processes = [f"/proc/{node['pid']}" for node in self.ready["nodes"]]
-        poll(lambda: not any(map(os.path.exists, processes)), 30, "the end of its nodes")
+        poll(
+            lambda: not any(map(os.path.exists, processes)), SHORT_PATIENCE, "the end of its nodes"
+        )
         assert keeps_data in (None, os.path.exists(self.ready["data"]))
 
 
@@ -162,7 +164,7 @@ def test_loop_continues_with_a_new_cluster_and_ends_with_0_after_an_exact_round(
 
 
 def test_without_a_terminal_plain_lines_state_the_promise_the_fault_and_the_check():
-    done = run("demo", "--chaos", "follower", timeout=300)
+    done = run("demo", "--chaos", "follower", timeout=LONG_PATIENCE)
     assert done.returncode == DONE and "\x1b" not in done.stdout, done
     assert_contains(
         done.stdout,

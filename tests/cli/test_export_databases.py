@@ -7,7 +7,7 @@ from _cluster import run
 from _modes import create
 from _redis_server import redis_server
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def test_keys_beyond_the_setting_are_reported_and_kept(start_cluster, tmp_path):
@@ -15,7 +15,7 @@ def test_keys_beyond_the_setting_are_reported_and_kept(start_cluster, tmp_path):
     node, file, at = cluster.nodes[0], tmp_path / "all.rdb", ("--node", cluster.endpoints())
     create(cluster, "likes", "--mode", "ap")
     writes = [("SELECT", 40), ("SET", "far-away", 1), ("SELECT", 30), ("SET", "likes:far", 1)]
-    poll(lambda: send(node.resp, writes) == 4 * ["OK"], 30, "the writes")
+    poll(lambda: send(node.resp, writes) == 4 * ["OK"], PATIENCE, "the writes")
     node.options = []
     cluster.restart(node)
 
@@ -23,7 +23,7 @@ def test_keys_beyond_the_setting_are_reported_and_kept(start_cluster, tmp_path):
         findings = json.loads(finished(node, "why", "--json").stdout)["findings"]
         return {one["keyspace"] for one in findings if one["code"] == "database-not-served"}
 
-    poll(lambda: reported() == {"default", "likes"}, 30, "the findings")
+    poll(lambda: reported() == {"default", "likes"}, PATIENCE, "the findings")
     done = run("export", file, *at)
     assert done.returncode != 0 and "--databases 41" in done.stderr and not file.exists()
     with redis_server() as redis:
@@ -31,5 +31,5 @@ def test_keys_beyond_the_setting_are_reported_and_kept(start_cluster, tmp_path):
         for options in ["--follow"], ["--follow", "--replace"], ["--compare"]:
             assert "--databases 41" in run("import", url, *options, *at, code=5).stderr
     download = ["redis-cli", "-h", node.resp[0], "-p", str(node.resp[1]), "--rdb", file]
-    subprocess.run(download, check=True, capture_output=True, timeout=60)
+    subprocess.run(download, check=True, capture_output=True, timeout=PATIENCE)
     assert b"far-away" in file.read_bytes() and b"likes:far" in file.read_bytes()

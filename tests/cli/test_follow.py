@@ -15,7 +15,7 @@ from _cluster import ASTERIAS, HOST, free_ports, run
 from _rdb import LARGE, SAMPLE, fill, relay, transfer
 from _redis_server import redis_server
 from _resp import Error, Resp, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.cluster(nodes=1)
 ONE_NODE_TWO_KEYSPACES = pytest.mark.cluster(nodes=1, keyspaces=["cart"])
@@ -103,14 +103,14 @@ class Importer:
             assert found or not ended, self.log.read_text()
             return found
 
-        poll(said, 60, text)
+        poll(said, PATIENCE, text)
         return self
 
     def following(self):
         return self.await_text("following the writes")
 
     def result(self, code=0):
-        output = self.process.communicate(timeout=120)[0]
+        output = self.process.communicate(timeout=PATIENCE)[0]
         assert self.process.returncode == code, (self.log.read_text(), output)
         return json.loads(output) | {"log": self.log.read_text()}
 
@@ -188,7 +188,7 @@ class Writer:
 
     def go_on(self):
         goal = self.rounds + 50 + self.prng.randrange(50)
-        poll(lambda: self.rounds >= goal, 60, "writes")
+        poll(lambda: self.rounds >= goal, PATIENCE, "writes")
 
 
 def outlive_short_deadlines(redis):
@@ -198,7 +198,7 @@ def outlive_short_deadlines(redis):
             return any(-1 != deadline < now + 10**6 for deadline, _ in content(redis).values())
         return True
 
-    poll(lambda: not any_short(), 30, "the end of keys with short deadlines")
+    poll(lambda: not any_short(), PATIENCE, "the end of keys with short deadlines")
 
 
 @pytest.mark.cluster(keyspaces=["cart"])
@@ -270,7 +270,7 @@ def test_a_key_that_redis_has_renewed_outlives_its_old_deadline(cluster, redis, 
     importer.stop()
     changes = [("PERSIST", "kept"), ("RPUSH", "renewed", 2), ("EXPIRE", "renewed", 9000)]
     send(redis, [*changes, ("RENAME", "renamed", "other"), ("PERSIST", "other")])
-    poll(lambda: call(node, "EXISTS", *keys) == 0, 30, "the old deadlines")
+    poll(lambda: call(node, "EXISTS", *keys) == 0, PATIENCE, "the old deadlines")
     assert follow(redis).following().stop()["copies"] == 0
     assert_equal_content(cluster, redis)
 
@@ -284,7 +284,7 @@ def test_values_that_leave_a_key_which_has_expired_only_here_are_right(cluster, 
     late = [("RPUSH", "q", "j3"), ("LMOVE", "q", "work", "LEFT", "RIGHT"), ("SADD", "s", 3)]
     late += [("SUNIONSTORE", "one", "s"), ("SADD", "t", 1), ("SUNIONSTORE", "two", "t", "s")]
     send(redis, [*late, ("SORT", "t", "GET", "weight*", "STORE", "sorted"), ("DEL", *keys)])
-    poll(lambda: call(cluster.nodes[0].resp, "EXISTS", *keys) == 0, 30, "the deadlines")
+    poll(lambda: call(cluster.nodes[0].resp, "EXISTS", *keys) == 0, PATIENCE, "the deadlines")
     assert follow(redis).following().stop()["copies"] == 0
     assert_equal_content(cluster, redis)
 
@@ -320,9 +320,9 @@ def test_evicted_keys_and_a_lost_position_are_reported(cluster, redis, follow):
         send(redis, [("SET", f"cart:{os.urandom(8).hex()}", 10_000 * "x") for _ in range(10)])
         return b"evicted_keys:0" not in call(node, "INFO", "stats")
 
-    poll(evicts, 30, "an eviction")
+    poll(evicts, PATIENCE, "an eviction")
     importer.process.send_signal(signal.SIGTERM)
-    result = json.loads(importer.process.communicate(timeout=120)[0])
+    result = json.loads(importer.process.communicate(timeout=PATIENCE)[0])
     if importer.process.returncode == 5:  # the position was among the keys
         assert "evicted" in result["error"]
     else:
@@ -398,7 +398,11 @@ def test_a_comparison_lists_each_kind_of_difference(cluster, redis, follow):
     stream = [("XADD", "events", 1, "f", "v"), ("XGROUP", "CREATE", "events", "g", 0)]
     stream += [("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "events", ">")]
     send(redis, [("SELECT", 1), *stream, ("PFADD", "seen", "a"), ("PFCOUNT", "seen")])
-    poll(lambda: send(cluster.nodes[0].resp, [("SELECT", 1), ("EXISTS", "seen")])[1], 30, "a write")
+    poll(
+        lambda: send(cluster.nodes[0].resp, [("SELECT", 1), ("EXISTS", "seen")])[1],
+        PATIENCE,
+        "a write",
+    )
     assert compare(0)["equal"]
     importer.stop()
     edits = [("DEL", "missing", "kind"), ("SADD", "kind", 1), ("EXPIRE", "dated", 1000)]
@@ -430,10 +434,14 @@ def test_a_replica_of_redis_is_followed_in_the_database_that_its_stream_has_sele
     replica = start_redis("--replicaof", *primary)
     with Resp(primary) as client:
         client.call("SELECT", 1)
-        poll(lambda: client.call("INCR", "n") and client.call("WAIT", 1, 100), 30, "the replica")
+        poll(
+            lambda: client.call("INCR", "n") and client.call("WAIT", 1, 100),
+            PATIENCE,
+            "the replica",
+        )
         importer = follow(replica).following()
         client.call("INCR", "n")
-        poll(lambda: client.call("WAIT", 1, 100), 30, "the last write")
+        poll(lambda: client.call("WAIT", 1, 100), PATIENCE, "the last write")
     importer.stop()
     assert_equal_content(cluster, primary)
 
@@ -487,7 +495,11 @@ class RedisCluster:
             for other, bus in zip(self.nodes[:at], buses):
                 call(node, "CLUSTER", "MEET", *other, bus)
         for node in self.nodes:
-            poll(lambda at=node: b"state:ok" in call(at, "CLUSTER", "INFO"), 30, "Redis Cluster")
+            poll(
+                lambda at=node: b"state:ok" in call(at, "CLUSTER", "INFO"),
+                PATIENCE,
+                "Redis Cluster",
+            )
         call(self.nodes[2], "CLUSTER", "REPLICATE", self.ids[0])
 
     def write(self, commands):
@@ -525,8 +537,12 @@ def test_a_redis_cluster_is_moved_whole_through_a_failover_and_a_resharding(
     importer.kill()
     redis.write([*counts, *(("EXPIRE", key, 9000) for key in keys)])
     importer = follow(second).await_text("resuming at", 2)
-    poll(lambda: b"link_status:up" in call(replica, "INFO"), 30, "the replica")
-    poll(lambda: all(b"slave" in call(n, "CLUSTER", "NODES") for n in redis.nodes), 30, "its role")
+    poll(lambda: b"link_status:up" in call(replica, "INFO"), PATIENCE, "the replica")
+    poll(
+        lambda: all(b"slave" in call(n, "CLUSTER", "NODES") for n in redis.nodes),
+        PATIENCE,
+        "its role",
+    )
     call(replica, "CLUSTER", "FAILOVER")
     importer.await_text("following the writes", 3)
     redis.write(counts)
@@ -535,7 +551,9 @@ def test_a_redis_cluster_is_moved_whole_through_a_failover_and_a_resharding(
 
     importer = follow(second).await_text("resuming at", 2)
     call(second, "FLUSHALL")
-    poll(lambda: call(node, "DBSIZE") == call(replica, "DBSIZE"), 30, "the flush of one shard")
+    poll(
+        lambda: call(node, "DBSIZE") == call(replica, "DBSIZE"), PATIENCE, "the flush of one shard"
+    )
     key = call(replica, "RANDOMKEY")
     slot = "CLUSTER", "SETSLOT", call(replica, "CLUSTER", "KEYSLOT", key)
     call(second, *slot, "IMPORTING", redis.ids[2])

@@ -10,7 +10,7 @@ import threading
 import pytest
 from _cluster import ASTERIAS, HOST
 from _resp import encode, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 HISTORY = 40 * "a"
 TEXT = b'{"items":[1,2,3],"total":1.5,"note":"a","paid":false,"old":{"x":1}}'
@@ -71,10 +71,10 @@ def test_documents_are_copied_and_their_writes_are_followed(cluster, url):
     words = [ASTERIAS, "import", url, "--follow", "--json", "--node", cluster.endpoints()]
     with subprocess.Popen(words, stdout=subprocess.PIPE) as importer:
         try:
-            poll(lambda: send(node, [("EXISTS", "one")]) == [1], 30, "the writes")
+            poll(lambda: send(node, [("EXISTS", "one")]) == [1], PATIENCE, "the writes")
         finally:
             importer.send_signal(signal.SIGTERM)
-        result = json.loads(importer.communicate(timeout=60)[0])
+        result = json.loads(importer.communicate(timeout=PATIENCE)[0])
     assert (result["caught_up"], result["imported"], result["copied_again"]) == (True, 1, 0)
     order, one, gone = send(node, [("JSON.GET", key) for key in ("order", "one", "gone")])
     changed = {"items": [0, 1, 2, 3], "total": 10.5, "note": "ab", "paid": True}

@@ -9,6 +9,7 @@ import subprocess
 import pytest
 from _cli import DONE, assert_contains, assert_ended, command_tree, leaves
 from _cluster import BUILD, ROOT, run
+from _tap import PATIENCE
 
 pytestmark = pytest.mark.long
 
@@ -23,7 +24,9 @@ def tool(*line, text=""):
     """Returns the output of a program that has to succeed silently. Skips if it is missing."""
     if not shutil.which(line[0]):
         pytest.skip(f"{line[0]} is not installed")
-    done = subprocess.run(line, input=text, capture_output=True, text=True, timeout=120, cwd=ROOT)
+    done = subprocess.run(
+        line, input=text, capture_output=True, text=True, timeout=PATIENCE, cwd=ROOT
+    )
     assert (done.returncode, done.stderr) == (0, "")
     return done.stdout
 
@@ -125,7 +128,7 @@ def test_zsh_and_fish_load_their_script_and_complete(shell, flag, session):
 
 @pytest.mark.skipif(not os.path.exists(f"{BUILD}/cmake_install.cmake"), reason="no build directory")
 def test_cmake_installs_the_program_its_manual_page_and_the_completions(workdir):
-    subprocess.run(["cmake", "--install", BUILD, "--prefix", workdir], check=True, timeout=120)
+    subprocess.run(["cmake", "--install", BUILD, "--prefix", workdir], check=True, timeout=PATIENCE)
     assert tool(workdir / "bin/asterias", "--version") == printed("--version")
     for path, line in (
         ("man/man1/asterias.1", "help --man"),

@@ -7,7 +7,7 @@ import pytest
 from _cluster import HOST, ROOT
 from _rdb import BEYOND, FAR, LARGE, MANY, SAMPLE, fill, redis, relay, transfer
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
@@ -209,10 +209,15 @@ def test_the_base_of_an_append_only_file_is_incomplete_but_a_piped_file_is_not(o
     piped, renamed = workdir / "piped", workdir / "renamed"
     with redis(workdir / "appending") as address:
         fill(address, [("SET", "balance", 100), ("CONFIG", "SET", "appendonly", "yes")])
-        poll(lambda: b"aof_rewrite_in_progress:0" in send(address, [("INFO",)])[0], 30, "a base")
+        poll(
+            lambda: b"aof_rewrite_in_progress:0" in send(address, [("INFO",)])[0],
+            PATIENCE,
+            "a base",
+        )
         fill(address, [("SET", "balance", 5), ("CONFIG", "SET", "repl-diskless-sync-delay", 0)])
         fetch = ["redis-cli", "-h", HOST, "-p", str(address[1]), "--rdb", "-"]
-        piped.write_bytes(subprocess.run(fetch, capture_output=True, timeout=60, check=True).stdout)
+        fetched = subprocess.run(fetch, capture_output=True, timeout=PATIENCE, check=True)
+        piped.write_bytes(fetched.stdout)
     (base,) = workdir.glob("appendonlydir/*.base.rdb")
     for file in (shutil.copy(base, renamed), shutil.copy(small.file, base)):
         (problem,) = listed(transfer("import", file, [one], "--strict", code=5))

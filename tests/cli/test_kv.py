@@ -9,7 +9,7 @@ from _cli import CHECK_FAILED, DONE, FAILED, REFUSED, UNREACHABLE, USAGE
 from _cli import Background, assert_ended, asterias, finished, line_of, printed, told
 from _cluster import run
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _terminal import Terminal
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
@@ -33,7 +33,7 @@ def keys(node, *words):
 
 def settle(*words):
     """Repeats a write, which may be refused during an election."""
-    poll(lambda: run("kv", *words).returncode == DONE, 60, f"kv {words}")
+    poll(lambda: run("kv", *words).returncode == DONE, PATIENCE, f"kv {words}")
 
 
 def test_put_get_and_del_answer_as_text_and_json_and_an_absent_key_ends_with_4(node):
@@ -102,7 +102,11 @@ def test_a_terminal_and_a_log_get_escapes_for_control_codes_and_a_pipe_gets_the_
 
 def test_a_key_with_a_ttl_expires(node):
     asterias(node, "kv", "put", "short", "v", "--ttl", "0.05")
-    poll(lambda: finished(node, "kv", "get", "short").returncode == CHECK_FAILED, 20, "the expiry")
+    poll(
+        lambda: finished(node, "kv", "get", "short").returncode == CHECK_FAILED,
+        SHORT_PATIENCE,
+        "the expiry",
+    )
 
 
 def test_scan_lists_all_pages_of_a_prefix_which_is_no_pattern(node):
@@ -131,7 +135,7 @@ def test_watch_reports_keys_and_changes_and_survives_its_node(shared_cluster, no
         for key in ("seen:1", "seen:2"):
             settle("del", key, *everywhere)
             assert next_event() == ("del", key, None)
-        assert watch.wait(20) == DONE
+        assert watch.wait(SHORT_PATIENCE) == DONE
     settle("put", "seen:3", "v", *everywhere)
     shared_cluster.revive(node)
     text = asterias(node, "kv", "watch", "seen:3", "--seconds", 0.1, "--interval", 50)
@@ -154,7 +158,9 @@ def test_unreadable_input_and_unwritable_output_are_reported(node, everywhere):
     get = line_of(node, "kv", "get", "kept")
     with open("/dev/full", "wb") as full:
         for line in (get, [get[0], "help"], [get[0], "config"]):
-            done = subprocess.run(line, stdout=full, stderr=subprocess.PIPE, text=True, timeout=30)
+            done = subprocess.run(
+                line, stdout=full, stderr=subprocess.PIPE, text=True, timeout=SHORT_PATIENCE
+            )
             assert_ended(done, FAILED, "could not be written")
 
 
@@ -181,13 +187,13 @@ def test_bench_can_keep_its_keys(node):
 def bench(node, everywhere):
     """A benchmark that has written more than one page of keys, and continues."""
     with Background(*"bench set --seconds 600 --warmup 0 --json".split(), *everywhere) as process:
-        poll(lambda: len(keys(node, "bench:", "--limit", 2001)) > 2000, 60, "its writes")
+        poll(lambda: len(keys(node, "bench:", "--limit", 2001)) > 2000, PATIENCE, "its writes")
         yield process
 
 
 def test_ctrl_c_ends_bench_with_its_figures_and_without_its_keys(node, bench):
     bench.send_signal(signal.SIGINT)
-    assert json.loads(bench.communicate(timeout=60)[0])["seconds"] < 600
+    assert json.loads(bench.communicate(timeout=PATIENCE)[0])["seconds"] < 600
     assert keys(node, "bench:") == []
 
 
@@ -195,7 +201,7 @@ def test_bench_continues_without_a_killed_node_and_ends_with_4(shared_cluster, e
     shared_cluster.nodes[1].kill()
     settle("put", "k", "v", *everywhere)
     bench.send_signal(signal.SIGINT)
-    found = json.loads(bench.communicate(timeout=60)[0])
+    found = json.loads(bench.communicate(timeout=PATIENCE)[0])
     shared_cluster.revive(shared_cluster.nodes[1])
     assert bench.returncode == CHECK_FAILED
     assert found["reconnects"] > 0 and found["operations"] > 0 and found["first_failure"]

@@ -7,6 +7,7 @@ import subprocess
 import pytest
 from _cli import DONE, USAGE, assert_contains, assert_ended
 from _cluster import ROOT, run
+from _tap import PATIENCE
 
 LARGE = "swim sampling aggregate gossip tree flood walk chord kademlia grid shape".split()
 MEMBERS = {**dict.fromkeys(LARGE, 10_000), "hashing": 1000, "pieces": 500}
@@ -104,7 +105,7 @@ def test_a_page_opens_on_the_run_with_faults_and_ends_as_the_table_does(workdir)
         ("3pc", ">committed: 2</li>", ">aborted: 3</li>", '<li class="broken">'),
     ):
         lab(name, "--faults", "cut", "--view", page)
-        assert_contains(subprocess.check_output(browser, text=True, timeout=120), *parts)
+        assert_contains(subprocess.check_output(browser, text=True, timeout=PATIENCE), *parts)
 
 
 @pytest.mark.soak("lab")

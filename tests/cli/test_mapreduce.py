@@ -9,7 +9,7 @@ import subprocess
 import pytest
 from _background import Child
 from _cluster import ASTERIAS, ROOT, run
-from _tap import poll
+from _tap import LONG_PATIENCE, PATIENCE, poll
 
 PAIRS = """awk '{ for (i = 1; i <= NF; i++) print $i "\\t1" }'"""
 # It prints in the order of a hash table, as a combiner may.
@@ -23,7 +23,7 @@ def folder(tmp_path, monkeypatch):
 
 
 def job(*arguments, **keywords):
-    return run("mapreduce", *arguments, timeout=300, code=0, **keywords).stdout
+    return run("mapreduce", *arguments, timeout=LONG_PATIENCE, code=0, **keywords).stdout
 
 
 def is_running(pid):
@@ -92,12 +92,14 @@ def test_a_signal_ends_all_programs_and_leaves_no_output(folder):
     reducer = "sleep 600 & echo $! > pid.new; mv pid.new pid; wait"
     words = ["mapreduce", "--input", "in", "--reducers", "1", "--reducer", reducer]
     with Child([ASTERIAS, *words, "--output", "out"], stderr=subprocess.PIPE) as runner:
-        poll((folder / "pid").exists, 60, "the reducer")
+        poll((folder / "pid").exists, PATIENCE, "the reducer")
         assert not (folder / "out").exists()
         runner.send_signal(signal.SIGTERM)
-        assert b"stopped by a signal" in runner.communicate(timeout=60)[1]
+        assert b"stopped by a signal" in runner.communicate(timeout=PATIENCE)[1]
     assert runner.returncode == 1
-    poll(lambda: not is_running(int((folder / "pid").read_text())), 60, "the end of its child")
+    poll(
+        lambda: not is_running(int((folder / "pid").read_text())), PATIENCE, "the end of its child"
+    )
     assert sorted(os.listdir()) == ["in", "pid"]
 
 

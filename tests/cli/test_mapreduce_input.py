@@ -12,6 +12,7 @@ import lz4.frame
 import pytest
 import zstandard
 from _cluster import ASTERIAS
+from _tap import LONG_PATIENCE
 
 TEXT = "".join(f"{n},Zoë 上 😀\n" for n in range(40_000))
 PLAIN = TEXT.encode()
@@ -70,7 +71,9 @@ def in_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def attempt(*words: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
     command = [str(ASTERIAS), "mapreduce", "--reducers", "0", "--parallel", "4", *words]
-    return subprocess.run(command, input=stdin, capture_output=True, timeout=300, check=False)
+    return subprocess.run(
+        command, input=stdin, capture_output=True, timeout=LONG_PATIENCE, check=False
+    )
 
 
 def output_of(*words: str, stdin: bytes = b"") -> bytes:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from _cli import USAGE, asterias, told
 from _cluster import run
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import hashed
 from kafka.record.util import calc_crc32c
 from samples.secured import Secured
@@ -97,5 +97,5 @@ def test_no_user_is_lost_to_a_converted_acl_file_or_to_empty_settings(node):
     node.call("ACL", "LOAD")
     saved("node.toml", b"")
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: "SIGHUP" in node.log(), 60, "the reload")
+    poll(lambda: "SIGHUP" in node.log(), PATIENCE, "the reload")
     assert node.call("ACL", "USERS") == users and "node.toml is empty" in node.log()

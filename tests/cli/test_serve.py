@@ -11,7 +11,7 @@ from _cli import DONE, FAILED, REFUSED, USAGE
 from _cli import Background, assert_contains, assert_ended, port_flags, unused_address
 from _cluster import ASTERIAS, HOST, fetch, free_ports, run
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 
 @pytest.fixture
@@ -94,7 +94,7 @@ def test_sigterm_and_sigint_stop_a_node_in_order_and_keep_its_writes(cluster, no
         with node.resp_client() as client:
             assert client.call("INCR", "starts") == count
             node.process.send_signal(number)
-            assert node.process.wait(20) == DONE
+            assert node.process.wait(SHORT_PATIENCE) == DONE
         assert node.log().count("serve: stopped") == count  # the last line of an orderly stop
         cluster.revive(node)
 
@@ -103,10 +103,10 @@ def test_sigterm_under_load_stops_each_node_in_order(cluster):
     for node in cluster.nodes:
         line = f"redis-benchmark -p {node.resp[1]} -t set -n 10000000 -P 16 -q".split()
         with Child(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
-            poll(lambda: node.metric("asterias_resp_commands_total") > 2000, 30, "the load")
-            assert node.terminate(20) == DONE
+            poll(lambda: node.metric("asterias_resp_commands_total") > 2000, PATIENCE, "the load")
+            assert node.terminate(SHORT_PATIENCE) == DONE
         node.start()
-        poll(lambda: cluster.answers(node), 30, f"{node} serving again")
+        poll(lambda: cluster.answers(node), PATIENCE, f"{node} serving again")
     cluster.expect_serving()
 
 
@@ -129,7 +129,7 @@ def test_a_name_in_the_log_can_neither_steer_a_terminal_nor_begin_a_line(start_c
     (node,) = start_cluster(nodes=1, options=["--config", str(file)]).nodes
     file.unlink()
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: r"a\x1b[2J\nb.toml" in node.log(), 20, "the escaped name in the log")
+    poll(lambda: r"a\x1b[2J\nb.toml" in node.log(), PATIENCE, "the escaped name in the log")
 
 
 def test_a_failing_dev_names_the_cause_and_removes_only_what_it_has_created(data):
@@ -160,7 +160,7 @@ def test_sigint_ends_dev_and_its_node_and_a_second_dev_has_the_data(data):
             assert address_of(node["redis"]) == (HOST, ports[0])
             assert send((HOST, ports[0]), [("INCR", "starts")]) == [count]
             dev.send_signal(signal.SIGINT)
-            assert dev.wait(20) == DONE and not os.path.exists(f"/proc/{node['pid']}")
+            assert dev.wait(SHORT_PATIENCE) == DONE and not os.path.exists(f"/proc/{node['pid']}")
 
 
 def test_every_address_of_dev_answers_and_dev_says_how_to_restart_a_dead_node(data):
@@ -180,9 +180,9 @@ def test_every_address_of_dev_answers_and_dev_says_how_to_restart_a_dead_node(da
         assert os.path.samefile(program, ASTERIAS)
         with Background(*arguments) as again:
             get = ["kv", "get", "asked", "--node", second["redis"]]
-            poll(lambda: run(*get).stdout == "3\n", 30, "node 2 serving again")
+            poll(lambda: run(*get).stdout == "3\n", PATIENCE, "node 2 serving again")
             dev.terminate()
-            assert dev.wait(20) == DONE
+            assert dev.wait(SHORT_PATIENCE) == DONE
             running = f"node 2 of this cluster is already running (pid {again.pid}). Stop it"
             assert_ended(run(*words), FAILED, running)
 

@@ -5,7 +5,7 @@ import signal
 import pytest
 from _cli import CHECK_FAILED, DONE, Background, assert_contains, assert_ended, asterias, told
 from _cluster import Cluster, run
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _terminal import Terminal
 from _users import configure_users
 
@@ -25,7 +25,7 @@ def wait_for_picture(node, holds=bool, *options):
         done = run("top", *at(node), "--once", "--interval", 300, "--json", *options)
         return done.returncode == DONE and holds(found := json.loads(done.stdout)) and found
 
-    return poll(picture, 60, "the expected picture")
+    return poll(picture, PATIENCE, "the expected picture")
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +74,7 @@ def test_top_shows_the_rate_of_a_group_and_the_time_of_syncs_under_load(node):
     with Background(*load, "--node", "%s:%d" % node.resp) as bench:
         wait_for_picture(node, is_busy)
         bench.send_signal(signal.SIGINT)
-        assert bench.wait(60) in (DONE, CHECK_FAILED)
+        assert bench.wait(PATIENCE) in (DONE, CHECK_FAILED)
 
 
 def test_top_without_a_terminal_prints_plain_pictures_until_its_reader_leaves(node):
@@ -88,7 +88,7 @@ def test_top_without_a_terminal_prints_plain_pictures_until_its_reader_leaves(no
     with Background("top", *at(node), "--interval", 100, "--json") as top:
         assert len(top.next_json()["nodes"]) == len(top.next_json()["nodes"]) == 3
         top.stdout.close()
-        assert top.wait(20) != DONE
+        assert top.wait(SHORT_PATIENCE) != DONE
 
 
 @pytest.mark.parametrize("end", ["q", "SIGTERM", "SIGINT"])
@@ -115,7 +115,7 @@ def test_top_reads_q_although_a_frozen_node_delays_each_picture(start_cluster):
         frozen.stop()
         terminal.until("2 of 3 nodes answer")
         terminal.type("q")
-        assert terminal.process.wait(60) == DONE
+        assert terminal.process.wait(PATIENCE) == DONE
     finally:
         frozen.carry_on()
         terminal.process.terminate()
@@ -137,18 +137,18 @@ def test_top_and_status_name_a_killed_node_and_top_shows_the_gap(cluster):
         return len(reads) == 1 and reads[0]["trouble"] and reads[0]["longest_gap_ms"] > 0
 
     with Background("top", *at(node), "--interval", 200, "--json") as top:
-        poll(lambda: silent_nodes() == [], 60, "a picture of the whole cluster")
+        poll(lambda: silent_nodes() == [], PATIENCE, "a picture of the whole cluster")
         killed.kill()
-        poll(has_one_gap, 60, "a picture with the killed node")
+        poll(has_one_gap, PATIENCE, "a picture with the killed node")
     once = run("top", *at(node), "--once", "--interval", 200, code=CHECK_FAILED)
     assert_contains(once.stdout, "2 of 3 nodes answer", "it does not answer")
-    poll(lambda: "(away)" in asterias(node, "status"), 30, "the killed node in status")
+    poll(lambda: "(away)" in asterias(node, "status"), PATIENCE, "the killed node in status")
     status = asterias(node, "status")
     assert "is not connected" in status and len(status.splitlines()) < 24
     both = f"{at(killed)[1]},localhost:{node.http[1]}"
     for line in ("status", "replica list", "keyspace list"):
         assert_ended(run(*line.split(), "--node-address", both), DONE)
-    poll(lambda: " 2/3" in run("status", "--node", both).stdout, 30, "the count of replicas")
+    poll(lambda: " 2/3" in run("status", "--node", both).stdout, PATIENCE, "the count of replicas")
     killed.start()
     wait_for_picture(node)
 

@@ -3,7 +3,7 @@ import json
 import os
 
 from _cluster import Cluster, free_ports, kill_together, preloadable, run
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def listed(node):
@@ -15,7 +15,7 @@ def restart_and_expect_all(cluster):
     cluster.revive(*cluster.nodes)
     wanted = sorted("%s:%d" % node.peer for node in cluster.nodes)
     for node in cluster.nodes:
-        poll(lambda: listed(node) == wanted, 30, f"{node} lists the new addresses")
+        poll(lambda: listed(node) == wanted, PATIENCE, f"{node} lists the new addresses")
         assert node.call("GET", "k") == b"v"
 
 
@@ -71,7 +71,7 @@ def test_a_name_is_resolved_anew_and_a_silent_name_server_stalls_nothing(tmp_pat
         os.close(hanging)
         cluster.revive(third)
         second.kill()
-        cluster.expect_serving(30)
+        cluster.expect_serving()
 
 
 def test_advertise_takes_one_machine(tmp_path):

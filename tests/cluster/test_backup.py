@@ -19,7 +19,7 @@ from _cluster import Cluster, fetch_json, run
 from _http import Http
 from _released_keys import DEADLINE, REQUEST, YEAR, collections, expired
 from _store import WebDav
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import Sealed
 from _users import configure_users
 
@@ -70,7 +70,7 @@ def loading(cluster, key):
 def backup_midway(cluster, directory):
     """A backup into a new directory, stopped after its first chunk."""
     with Running("backup", directory, *resp(cluster), *SLOW) as backup:
-        poll(lambda: chunks(directory), 60, "a chunk")
+        poll(lambda: chunks(directory), PATIENCE, "a chunk")
         backup.send_signal(signal.SIGSTOP)
         yield backup
 
@@ -80,7 +80,7 @@ def restore_midway(cluster, name, *words):
     """A restore that has loaded a further part of this keyspace."""
     before = loaded(cluster, name)
     with Running("restore", *words, *resp(cluster), *SLOW) as restore:
-        poll(lambda: loaded(cluster, name) > before, 60, "progress")
+        poll(lambda: loaded(cluster, name) > before, PATIENCE, "progress")
         yield restore
 
 
@@ -116,10 +116,10 @@ def test_one_node_gets_the_types_deadlines_settings_and_requests_of_three(source
     cart = new.keyspace("list")["keyspaces"][1]
     assert (cart["name"], cart["bytes_max"], cart["evict"]) == ("cart", 2**30, True)
     clock.set((DEADLINE + YEAR) / 1000)
-    poll(lambda: expired(new) == 20, 60, "expiry of keys that no client reads")
+    poll(lambda: expired(new) == 20, PATIENCE, "expiry of keys that no client reads")
     write(new, ("FLUSHALL",))
     done("restore", "all", *resp(new))
-    poll(lambda: expired(new) == 40, 60, "expiry of keys that were restored too late")
+    poll(lambda: expired(new) == 40, PATIENCE, "expiry of keys that were restored too late")
 
 
 @pytest.mark.cluster(nodes=1)
@@ -161,7 +161,7 @@ def test_a_keyspace_is_saved_at_one_moment_after_all_acknowledged_writes(source)
             acknowledged.append(i)
 
     with beside(count):
-        before = poll(lambda: acknowledged, 30, "a write")[-1]
+        before = poll(lambda: acknowledged, PATIENCE, "a write")[-1]
         done("backup", "moment", *resp(source))
     found = restored("moment")
     (value,) = {int(found[0, key.encode()][0]) for key in keys}
@@ -237,14 +237,14 @@ def test_a_second_run_finishes_a_restore_that_was_killed_with_all_nodes(source, 
             node.kill()
     for node in cluster.nodes:
         node.start()
-    poll(lambda: all(node.status() for node in cluster.nodes), 60, "the nodes")
-    poll(lambda: loading(cluster, "key") and loading(cluster, "cart:1"), 60, "LOADING")
+    poll(lambda: all(node.status() for node in cluster.nodes), PATIENCE, "the nodes")
+    poll(lambda: loading(cluster, "key") and loading(cluster, "cart:1"), PATIENCE, "LOADING")
     done("restore", "all", *resp(cluster))
     same(content_of(cluster), source.saved)
 
 
 def test_the_views_of_all_backups_are_released_even_after_a_kill(source, killed):
-    poll(lambda: views(source) == 0, 60, "no views")
+    poll(lambda: views(source) == 0, PATIENCE, "no views")
 
 
 @pytest.mark.parametrize("prefix, leader_dies", [("SADD", False), ("ZADD", True)])
@@ -270,7 +270,7 @@ def test_a_keyspace_is_restored_under_another_name_while_command_and_leader_die(
     # As if the command had been killed while it created a keyspace.
     create = "/v1/keyspace?op=create&name=born&restore=a"
     Http(source.nodes[0]).ask("POST", create, asterias_command="test").ok()
-    poll(lambda: loading(source, "born:1"), 30, "LOADING from the beginning")
+    poll(lambda: loading(source, "born:1"), PATIENCE, "LOADING from the beginning")
     source.keyspace("drop", "born")
     with restore_midway(source, "old", *words):
         assert ask(source, ("DBSIZE",)) == size
@@ -305,7 +305,7 @@ def test_a_backup_leaves_out_a_keyspace_that_is_dropped_meanwhile(source):
     with backup_midway(source, "dropped") as backup:
         source.keyspace("drop", "HSET", "--force")
         backup.send_signal(signal.SIGCONT)
-        out, errors = backup.communicate(timeout=120)
+        out, errors = backup.communicate(timeout=PATIENCE)
     if "is read again" in errors:  # a leader has changed, and the new moment is after the drop
         assert backup.returncode == 0, errors
         return

@@ -6,7 +6,7 @@ import pytest
 from _backup import ask, done, http, resp, write
 from _buckets import B2, Bucket, VersionedS3
 from _cluster import fetch, run
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.cluster(nodes=1), pytest.mark.usefixtures("scratch_directory")]
 
@@ -38,7 +38,9 @@ def test_a_file_takes_two_requests_and_the_command_warns_of_versions_and_expiry(
         bucket.has_expired = True
         done("backup", "now", "--no-wait", *http(cluster))
         (node,) = cluster.nodes
-        poll(lambda: "session_token expires" in fetch(node.http, "/v1/backup"), 60, "the cause")
+        poll(
+            lambda: "session_token expires" in fetch(node.http, "/v1/backup"), PATIENCE, "the cause"
+        )
         assert "brief" not in warnings + node.log()
 
 
@@ -82,7 +84,7 @@ def test_backups_are_made_pruned_and_restored(
             first = bucket.names("shop/stream/backups/", None)[0]
             bucket.add(first, bucket.newest(first)[1])  # as after an upload that was repeated
         done("backup", "schedule", "--every", "2s", "--keep", "2s", *http(cluster))
-        poll(lambda: bucket.newest(first)[1] is None, 120, "the end of the first backup")
+        poll(lambda: bucket.newest(first)[1] is None, PATIENCE, "the end of the first backup")
         done("backup", "schedule", "--off", *http(cluster))
         assert (first in bucket.hidden()) == hides
         done("backup", "verify", TARGET, env=env)

@@ -3,7 +3,7 @@ import json
 
 from _backup import Running, ask, content_of, done, http, refused, resp, same, write
 from _cluster import run
-from _tap import poll
+from _tap import PATIENCE, poll
 
 INCOMPLETE, REFUSED = 4, 5
 FAR = 4_000_000_000_000
@@ -69,7 +69,7 @@ def test_a_backup_needs_one_owner_of_every_key(start_cluster, tmp_path):
         cluster.keyspace("create", name, "--mode=ap", "--copies", copies)
         write(cluster, *[("SET", f"{name}:{i}", i) for i in range(100)])
     cluster.nodes[2].kill()
-    poll(lambda: cluster.answers(cluster.nodes[0]), 30, "a leader")
+    poll(lambda: cluster.answers(cluster.nodes[0]), PATIENCE, "a leader")
 
     ended = run("backup", tmp_path / "b", "--timeout", 3, "--json", *resp(cluster), code=INCOMPLETE)
     made = json.loads(ended.stdout)
@@ -90,12 +90,12 @@ def test_an_interrupted_restore_goes_on_or_is_cancelled(start_cluster, tmp_path)
 
     def interrupt():
         with Running(*restore, "--rate", "64KiB"):
-            poll(lambda: ask(cluster, ("KEYS", "again:*"))[0], 60, "the first restored keys")
+            poll(lambda: ask(cluster, ("KEYS", "again:*"))[0], PATIENCE, "the first restored keys")
 
     interrupt()
     assert done("backup", tmp_path / "c", *resp(cluster), code=INCOMPLETE)["left_out"] == ["again"]
     assert done(*restore, "--cancel")["cancelled"] == ["again"]
-    poll(lambda: "again" not in terms(cluster), 60, "the end of the keyspace")
+    poll(lambda: "again" not in terms(cluster), PATIENCE, "the end of the keyspace")
     interrupt()
     done(*restore)
     same(content_of(cluster, "again:"), wanted)

@@ -8,7 +8,7 @@ from _backup import ask, content_of, done, http, refused, resp, same, write
 from _cli import REFUSED
 from _http import Http
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, poll
 
 ACCOUNTS = [f"{prefix}account{i}" for prefix in ("", "bank:") for i in range(6)]
 PATIENT = ["--command-timeout", "60s"]
@@ -40,7 +40,7 @@ def test_partitions_are_restored_whole_into_any_number_of_them(start_cluster, tm
     new = start_cluster(nodes=1, options=PATIENT)
     restore = ("restore", tmp_path / "b", *resp(new), *SLOW)
     done(*restore)
-    poll(lambda: partitions(new) == {"default": 3, "bank": 2}, 120, "the saved partitions")
+    poll(lambda: partitions(new) == {"default": 3, "bank": 2}, PATIENCE, "the saved partitions")
     same(content_of(new), wanted)
     assert ask(new, requests[-1], ("EVALSHA", script, 0)) == [1, 7]
     refused(REFUSED, "holds keys", *restore)
@@ -72,7 +72,7 @@ def test_a_backup_is_of_one_moment_and_holds_no_half_transfer(start_cluster, tmp
 
     def repeat(work, number, stop):
         chance = random.Random(seed + number)
-        with source.nodes[0].resp_client(120) as client:
+        with source.nodes[0].resp_client(PATIENCE) as client:
             while not stop.is_set():
                 work(client, chance)
 
@@ -81,7 +81,7 @@ def test_a_backup_is_of_one_moment_and_holds_no_half_transfer(start_cluster, tmp
 
     works = [functools.partial(repeat, work, i) for i, work in enumerate([count, *3 * [transfer]])]
     with beside(*works):
-        poll(lambda: ask(source, ("GET", "c"))[0], 120, "a round of the counters")
+        poll(lambda: ask(source, ("GET", "c"))[0], PATIENCE, "a round of the counters")
         backups = [back_up() for _ in range(2)]
         with beside(lambda _: source.divide(2)):
             backups += [back_up() for _ in range(2)]

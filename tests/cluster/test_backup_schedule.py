@@ -7,7 +7,7 @@ import shutil
 import pytest
 from _cli import CHECK_FAILED, DONE, REFUSED, USAGE, asterias, await_why, finished, told
 from _cluster import Cluster
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, operate, password_of
 
 MIB = 1 << 20
@@ -32,7 +32,7 @@ def test_the_next_shipper_reuses_unchanged_files_and_all_can_be_restored(start_c
     asterias(other, "file", "bucket", "create", "media")
     asterias(other, "file", "put", tmp_path / "video", "media/video")
     asterias(other, "backup", "schedule", store, "--unencrypted")
-    poll(lambda: status(other).get("backups"), 60, "the first backup")
+    poll(lambda: status(other).get("backups"), PATIENCE, "the first backup")
     assert status(other)["backups"][0]["read_bytes"] > 4 * MIB
 
     asterias(other, "keyspace", "create", "cart")
@@ -73,7 +73,7 @@ def test_a_damaged_file_is_replaced_and_old_files_are_pruned(node, tmp_path):
         node.call("INCR", "busy")
         return not oldest.exists()
 
-    poll(is_pruned, 60, "pruning")
+    poll(is_pruned, PATIENCE, "pruning")
     assert not damaged.exists() and len(files_in(store, "backups/*")) == 1
     asterias(node, "restore", store, "--to", "latest", "--keyspace", "default", "--as", "old")
     assert node.call("STRLEN", "old:large") == MIB
@@ -108,7 +108,7 @@ def test_an_earlier_timeline_is_pruned_unless_it_has_gone_on_elsewhere(node, tmp
         node.call("INCR", "busy")
         return not files_in(store, f"{ended}/segments/*/*")
 
-    poll(is_pruned, 60, "pruning")
+    poll(is_pruned, PATIENCE, "pruning")
     assert not files_in(store, f"backups/{ended}-*")
     assert wanted and all(path.exists() for path in [*wanted, last])
 
@@ -124,12 +124,12 @@ def test_idle_moments_wait_for_the_next_change(node, tmp_path):
     asterias(node, "backup", "schedule", store := tmp_path / "store", "--unencrypted")
     asterias(node, "backup", "now")
     first, enough = len(labels()) - 1, moments() + 50
-    poll(lambda: moments() >= enough, 120, "idle moments")
+    poll(lambda: moments() >= enough, PATIENCE, "idle moments")
     idle = labels()[first:]
     assert all(later - earlier > 15_000 for earlier, later in zip(idle, idle[1:])), idle
 
     node.call("SET", "late", 1)
-    poll(lambda: labels()[-1] > idle[-1], 60, "the next segment")
+    poll(lambda: labels()[-1] > idle[-1], PATIENCE, "the next segment")
     time = datetime.datetime.fromtimestamp(idle[0] / 1000 + 2, datetime.timezone.utc)
     asterias(node, "restore", store, "--to", time, "--keyspace", "default", "--as", "idle")
     assert node.call("GET", "idle:late") is None

@@ -3,7 +3,7 @@ import json
 
 from _cli import told
 from _cluster import HOST, free_ports, run
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, logged_in, order, password_of
 
 
@@ -44,6 +44,6 @@ def test_a_reader_gets_no_secrets_and_pruning_keeps_them(start_cluster, tmp_path
     def trouble():
         return told(new, "mqtt", "bridge", "list")["bridges"][0]["trouble"]
 
-    poll(lambda: "backup" in trouble(), 30, "a bridge without its password")
+    poll(lambda: "backup" in trouble(), PATIENCE, "a bridge without its password")
     told(new, *bridge, "--remote-user", "edge")
-    poll(lambda: trouble() and "backup" not in trouble(), 30, "a bridge that dials")
+    poll(lambda: trouble() and "backup" not in trouble(), PATIENCE, "a bridge that dials")

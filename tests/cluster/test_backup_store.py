@@ -17,7 +17,7 @@ from _cli import CHECK_FAILED, FAILED, REFUSED
 from _clock import WallClock
 from _cluster import ASTERIAS, run
 from _store import EMPTY, LOST, READS, S3, SILENT, Proxy, WebDav, is_listing
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
@@ -106,7 +106,7 @@ class Store:
         before, after = self.words(command)
         model = {"first backup": None, "prune": "kept"}.get(command, "model")
         with self.remote(fault, model and "model") as far:
-            ended = run(*before, far.target, *after, "--json", env=far.env | env, timeout=120)
+            ended = run(*before, far.target, *after, "--json", env=far.env | env, timeout=PATIENCE)
         result = json.loads(ended.stdout) | {"code": ended.returncode, "stderr": ended.stderr}
         copy = self.server.download(far.name)
         found = files(copy)
@@ -237,9 +237,9 @@ def test_a_refusal_of_s3_is_shown_with_its_cause_and_advice(store):
 def test_a_signal_deletes_the_lock_of_a_prune_that_waits_for_the_store(store, number):
     with store.remote(failing(SILENT, "manifests")) as far:
         with Running("backup", "prune", far.target, env=far.env) as command:
-            poll(lambda: locks(store.server.download(far.name)), 60, "the lock")
+            poll(lambda: locks(store.server.download(far.name)), PATIENCE, "the lock")
             command.send_signal(number)
-            assert command.wait(60) == -number
+            assert command.wait(PATIENCE) == -number
         assert locks(store.server.download(far.name)) == []
 
 
@@ -298,7 +298,9 @@ def test_a_long_backup_renews_its_lock_and_fails_if_the_lock_is_taken_away(clust
         with open("passphrase", "w", encoding="ascii") as pipe:
             (first,) = locks("long")
             clock.set(time.time() + 2 * 3600)
-            (lock,) = poll(lambda: first not in locks("long") and locks("long"), 60, "a new lock")
+            (lock,) = poll(
+                lambda: first not in locks("long") and locks("long"), PATIENCE, "a new lock"
+            )
             os.remove(f"long/locks/{lock}")
             pipe.write("open sesame\n")
         assert "does not list the lock" in command.finish(FAILED)[1]

@@ -8,7 +8,7 @@ from _cli import REFUSED
 from _cluster import run
 from _resp import Error
 from _secure import Login, Operator, SecureCluster, text_of
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import certificate
 from _users import add_user, close, logged_in, order, password_of
 
@@ -46,7 +46,9 @@ def test_a_moment_before_a_new_authority_has_the_old_one(saved, start_cluster, t
     certificate(tmp_path / "next", "next", days=900)
     files = ("--ca-cert", tmp_path / "next.crt", "--ca-key", tmp_path / "next.key")
     old.does("secure", "authority", *files)
-    poll(lambda: set(tmp_path.glob("store/stream/backups/*[0-9]")) - backups, 60, "its backup")
+    poll(
+        lambda: set(tmp_path.glob("store/stream/backups/*[0-9]")) - backups, PATIENCE, "its backup"
+    )
     new.does("restore", *store, "--to", before)
     assert new.does("profile", "authority") == authority
 

@@ -4,9 +4,9 @@ import pathlib
 
 import confluent_kafka
 import pytest
-from _kafka import PATIENCE, Wire, read_all, servers
+from _kafka import Wire, read_all, servers
 from _resp import pipeline
-from _tap import poll
+from _tap import PATIENCE, poll
 from _usage import MIB, allocated_bytes, written_bytes
 
 PARTITIONS = 16

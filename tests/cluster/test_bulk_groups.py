@@ -10,13 +10,12 @@ import pytest
 from _cli import asterias, told
 from _cluster import Cluster, Node, run
 from _locks import fields, surely
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _topics import create, findings, read, read_all, values
 
 pytestmark = pytest.mark.long
 
 MIB = 2**20
-PATIENCE = 120
 CORES = 12
 OLD, NEW = (bytes(range(256)) * (chunks * MIB // 256) for chunks in (8, CORES))
 Start = Callable[..., Cluster]
@@ -146,6 +145,6 @@ def test_a_group_that_is_founded_while_a_node_is_down_needs_no_balancer(cluster:
         held = [one for one in (third.status() or {})["groups"] if "@topics" in one["keyspace"]]
         return len(held) == 2
 
-    poll(has_replicas, 30, "the replicas of the third node")
+    poll(has_replicas, SHORT_PATIENCE, "the replicas of the third node")
     first.kill()
     assert records_of(second, "t") == [(0, b"0")]

@@ -9,7 +9,7 @@ from _http import Http
 from _released import FOLDER, Released
 from _secure import Operator, text_of
 from _sites import Standby, await_copy, await_phase, site
-from _tap import poll
+from _tap import PATIENCE, poll
 from samples.secured import Secured
 
 pytestmark = [pytest.mark.together, pytest.mark.cluster(nodes=2, s3=True)]
@@ -112,7 +112,7 @@ def test_an_upgrade_is_not_finalized_without_the_other_site(start_cluster):
     cluster.nodes[0].join = cluster.nodes[1]  # all have new addresses
     node = start_cluster(cluster).nodes[0]
     standby = start_cluster(Standby(site(cluster, "invite")["token"], nodes=1))
-    poll(lambda: site(cluster).get("peer", {}).get("answers"), 60, "the standby")
+    poll(lambda: site(cluster).get("peer", {}).get("answers"), PATIENCE, "the standby")
     assert told(node, "upgrade", "finalize", "--dry-run")["steps"]
     standby.nodes[0].kill()
     assert "other site" in asterias(node, "upgrade", "finalize", code=REFUSED)

@@ -11,7 +11,7 @@ from _cluster import Node, free_ports, run
 from _programs import needs_sandbox
 from _resp import Error
 from _sites import Standby, await_copy, site
-from _tap import poll
+from _tap import PATIENCE, poll
 from samples.applications import Applications, expect_items, new_cluster, serving, standby_of
 from samples.secured import Secured
 
@@ -20,13 +20,13 @@ SOAK = pytest.mark.soak("every_event")
 
 
 def copy_of(node):
-    subprocess.run(["cp", "-a", node.data, f"{node.data}-copy"], check=True, timeout=120)
+    subprocess.run(["cp", "-a", node.data, f"{node.data}-copy"], check=True, timeout=PATIENCE)
     return f"{node.data}-copy"
 
 
 def go_back(cluster, copy):
     (node,) = cluster.nodes
-    node.terminate(120)
+    node.terminate(PATIENCE)
     shutil.rmtree(node.data)
     shutil.move(copy, node.data)
     cluster.revive(node)
@@ -38,7 +38,7 @@ def codes(node):
 
 
 def await_finding(node, code):
-    poll(lambda: code in codes(node), 60, f"the finding {code}")
+    poll(lambda: code in codes(node), PATIENCE, f"the finding {code}")
 
 
 def timeline_of(node):
@@ -49,7 +49,7 @@ def timeline_of(node):
 
 def write_through(node, standby, key):
     node.call("SET", key, 1)
-    poll(lambda: standby.nodes[0].call("GET", key), 60, key, ignoring=(OSError, Error))
+    poll(lambda: standby.nodes[0].call("GET", key), PATIENCE, key, ignoring=(OSError, Error))
 
 
 @needs_sandbox
@@ -61,7 +61,7 @@ def test_every_feature_goes_back_to_a_cold_copy(with_sql, tmp_path):
         store = (tmp_path / "store", "--passphrase-file", cluster.secrets.passphrase)
         asterias(node, "backup", "schedule", *store)
         first = timeline_of(node)
-        node.terminate(120)
+        node.terminate(PATIENCE)
         copy = copy_of(node)
         cluster.revive(node)
         apps.write("meanwhile")
@@ -110,7 +110,9 @@ def test_a_clone_of_a_running_machine_leaves_the_original_alone(cluster, start_c
     files = set(store.glob(f"stream/{first}/*/*/*"))
 
     with Node(0, copy, free_ports(3), node.options) as clone:
-        poll(lambda: clone.call("SET", "clone", 1), 60, "the clone", ignoring=(OSError, Error))
+        poll(
+            lambda: clone.call("SET", "clone", 1), PATIENCE, "the clone", ignoring=(OSError, Error)
+        )
         asterias(clone, "backup", "schedule", "--keep", "1s")
         assert (second := timeline_of(clone)) != first
         await_finding(clone, "standby-diverged")
@@ -119,7 +121,7 @@ def test_a_clone_of_a_running_machine_leaves_the_original_alone(cluster, start_c
         assert not codes(node) & {"backup-forked", "standby-diverged"}
         assert site(standby)["peer"]["addresses"] == ["{}:{}".format(*node.http)]
         asterias(clone, "backup", "now")
-        poll(lambda: clone.metric("asterias_backup_pruned_files_total"), 60, "pruning")
+        poll(lambda: clone.metric("asterias_backup_pruned_files_total"), PATIENCE, "pruning")
     assert all(file.exists() for file in files)
     assert standby.nodes[0].call("GET", "clone") is None
 
@@ -143,7 +145,7 @@ def test_a_primary_goes_back_to_the_time_when_it_was_the_standby(cluster, start_
     go_back(other, copy)
     await_finding(first, "standby-diverged")
     site(cluster, "promote", "--force", "--yes")
-    poll(lambda: site(other)["diverged"], 60, "the refusal of the old stamps")
+    poll(lambda: site(other)["diverged"], PATIENCE, "the refusal of the old stamps")
     site(other, "follow", "--discard", "--yes")
     write_through(first, other, "last")
     assert second.call("MGET", "early", "late") == [b"1", b"1"]

@@ -20,7 +20,7 @@ from _cluster import ROOT, Cluster, Node, free_ports, kill_together, run
 from _locks import next_token, surely
 from _programs import needs_sandbox
 from _sites import await_copy, site
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import certificate
 from samples.applications import (
     SAMPLES,
@@ -36,7 +36,7 @@ from samples.applications import (
 )
 from samples.devices import Devices
 from samples.queues import Amqp
-from samples.sample import PATIENCE, patiently
+from samples.sample import patiently
 from samples.secured import Secured
 
 SHORT_SECONDS, LONG_SECONDS = 6, 600  # of leases; the first is also that of AMQP and MQTT

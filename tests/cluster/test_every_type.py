@@ -12,7 +12,7 @@ from _programs import JOBS, job, needs_sandbox, nodes_in, until
 from _replicas import lead_from_snapshot
 from _resp import send
 from _sites import Standby, await_copy, site
-from _tap import poll
+from _tap import PATIENCE, poll
 
 MANY = range(1, 201)  # more than the record of a key holds
 PAIRS = [word for number in MANY for word in (number, f"m{number}")]
@@ -165,7 +165,7 @@ def test_mqtt_sessions_outlast_snapshots_and_backups_but_no_drop(cluster, start_
 )
 def test_a_copy_from_a_snapshot_keeps_programs_running(cluster, node):
     job(node, "run", "-d", "--name", "once", "--", "sh", "-c", "echo up; exec sleep 300")
-    poll(lambda: job(node, "logs", "once").stdout, 60, "the start")
+    poll(lambda: job(node, "logs", "once").stdout, PATIENCE, "the start")
     large = json.dumps({"command": ["true"], "inputs": {"a": 10**6 * "x"}})
     filler = 4 * [("JOB.CRON", "filler", "@yearly", large), ("JOB.KILL", "filler")]
     lead_from_snapshot(cluster, "@jobs", filler)

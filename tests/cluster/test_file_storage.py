@@ -8,10 +8,9 @@ import pytest
 from _background import beside, counts_until
 from _cli import asterias
 from _locks import code_of, fields, surely
-from _tap import poll
+from _tap import PATIENCE, poll
 
 MIB = 2**20
-PATIENCE = 120
 GROUPS = [f"@files.{number}" for number in range(1, 9)]
 
 

@@ -8,12 +8,12 @@ from _background import beside, counts_until
 from _cli import DONE, REFUSED, USAGE
 from _cluster import HOST, run
 from _resp import Error, Resp
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def keyspace(node, *words, code=None):
     door = f"{HOST}:{node.http[1]}"
-    return run("keyspace", *words, "--node-address", door, timeout=120, code=code)
+    return run("keyspace", *words, "--node-address", door, timeout=PATIENCE, code=code)
 
 
 def listed(node):
@@ -23,7 +23,7 @@ def listed(node):
 
 def changed(node, op, name, number):
     done = run("replica", op, "--keyspace", name, "--node", str(number), "--node-address",
-               f"{HOST}:{node.http[1]}", timeout=120)
+               f"{HOST}:{node.http[1]}", timeout=PATIENCE)
     assert done.returncode == DONE, done.stderr
 
 
@@ -98,7 +98,7 @@ def go_on(writers):
         return sum(sum(list(w.acknowledged.values())) for w in writers)
 
     before = count()
-    poll(lambda: count() >= before + 200, 60, "the writers go on")
+    poll(lambda: count() >= before + 200, PATIENCE, "the writers go on")
 
 
 def test_a_keyspace_is_created_described_and_dropped(cluster):
@@ -174,15 +174,15 @@ def test_no_key_is_missed_or_counted_twice_while_keys_move(cluster):
             before = [scanner.scans for scanner in scanners]
             poll(
                 lambda at=before: all(s.scans > n or s.wrong for s, n in zip(scanners, at)),
-                30,
+                PATIENCE,
                 "scans go on",
             )
     for scanner in scanners:
         assert scanner.wrong == []
     keyspace(first, "create", "stay", "--move", "--no-wait", code=DONE)
-    poll(lambda: client.call("FLUSHALL") == "OK", 20, "FLUSHALL")
+    poll(lambda: client.call("FLUSHALL") == "OK", PATIENCE, "FLUSHALL")
     assert client.call("DBSIZE") == 0, "keys after FLUSHALL in the midst of a move"
-    poll(lambda: listed(third).get("stay", {}).get("settled"), 30, "stay serves")
+    poll(lambda: listed(third).get("stay", {}).get("settled"), PATIENCE, "stay serves")
     assert client.call("DBSIZE") == 0, "keys when the move is over"
 
 
@@ -197,7 +197,7 @@ def test_keys_move_while_clients_write_and_nodes_are_killed(cluster):
             node.kill()
             go_on(writers)  # in the midst of the move, with two of three
             cluster.revive(node)
-        poll(lambda: listed(third).get("cart", {}).get("settled"), 60, "cart serves")
+        poll(lambda: listed(third).get("cart", {}).get("settled"), PATIENCE, "cart serves")
         go_on(writers)
     client = Resp(third.resp)
     for writer in writers:

@@ -10,7 +10,7 @@ from _cluster import fetch, fetch_json
 from _http import Http
 from _locks import surely
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 
 def by_limit(node, metric):
@@ -24,7 +24,7 @@ def refusals(node):
 
 
 def findings(node, code):
-    found = fetch_json(node.http, "/v1/why", 30)["findings"]
+    found = fetch_json(node.http, "/v1/why", SHORT_PATIENCE)["findings"]
     return [one for one in found if one["code"] == code]
 
 
@@ -40,13 +40,13 @@ def test_each_refusal_is_counted_once_and_every_node_reports_it(cluster):
                 client.call(*own_text)
     assert Http(node).command("SET", "k", "v" * 1025).status >= 400
     assert Http(node).ask("GET", "/v1/kv?limit=10001").status == 400
-    with socket.create_connection(node.kafka, timeout=30) as link:
+    with socket.create_connection(node.kafka, timeout=SHORT_PATIENCE) as link:
         link.sendall(struct.pack(">i", 2**30))
         assert link.recv(1) == b""
     wanted = {"value-bytes-max": 2, "http-page-keys-max": 1, "kafka-request-bytes-max": 1}
     assert (refusals(node), refusals(other)) == (wanted, {})
 
-    poll(lambda: finished(other, "why").returncode == DONE, 20, "a healthy cluster")
+    poll(lambda: finished(other, "why").returncode == DONE, PATIENCE, "a healthy cluster")
     assert asterias(other, "why").startswith("The cluster works, but a limit has refused")
     found = findings(other, "limit-refused")
     assert [one["node"] for one in found] == 3 * [node.status()["node"]]
@@ -60,10 +60,14 @@ def test_a_capacity_is_reported_while_eighty_percent_of_it_are_used(node):
     with contextlib.ExitStack() as clients:
         for _ in range(8):
             assert clients.enter_context(node.resp_client()).call("PING") == "PONG"
-        poll(lambda: by_limit(node, "asterias_limit_used").get("maxclients") == 8, 20, "the gauge")
+        poll(
+            lambda: by_limit(node, "asterias_limit_used").get("maxclients") == 8,
+            PATIENCE,
+            "the gauge",
+        )
         [found] = findings(node, "limit-nearly-reached")
         assert found["what"] == "the limit maxclients is used to 80%: 8 of 10"
-    poll(lambda: not findings(node, "limit-nearly-reached"), 20, "the end of the finding")
+    poll(lambda: not findings(node, "limit-nearly-reached"), PATIENCE, "the end of the finding")
     assert by_limit(node, "asterias_limit_used")["keyspaces-max"] == 1
 
 
@@ -95,4 +99,4 @@ def test_why_measures_the_capacities_of_the_features(cluster, node):
         used = by_limit(node, "asterias_limit_used")
         return wanted.items() <= used.items() and used["libraries-bytes-max"] > 0
 
-    poll(is_measured, 30, f"the uses {wanted}")
+    poll(is_measured, PATIENCE, f"the uses {wanted}")

@@ -11,7 +11,7 @@ from _cluster import HOST, ROOT, fetch, free_ports, run
 from _http import basic
 from _resp import send
 from _secure import SecureCluster, text_of
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 pytestmark = pytest.mark.together
 
@@ -78,11 +78,11 @@ def query(secured, tmp_path_factory):
 
     def ask(expression):
         path = "/api/v1/query?" + urllib.parse.urlencode({"query": expression})
-        return [one["metric"] for one in json.loads(fetch(address, path, 30))["data"]["result"]]
+        return [one["metric"] for one in json.loads(fetch(address, path))["data"]["result"]]
 
     with subprocess.Popen(command) as prometheus:
         try:
-            poll(lambda: len(ask("up == 1")) == 4, 60, "four targets", ignoring=OSError)
+            poll(lambda: len(ask("up == 1")) == 4, PATIENCE, "four targets", ignoring=OSError)
             yield ask
         finally:
             prometheus.kill()
@@ -92,9 +92,9 @@ def test_prometheus_logs_in_over_tls_and_a_finding_becomes_an_alert(query):
     for expression in ('asterias_queue_ready{queue="jobs"} == 1', "asterias_disk_free_bytes > 0",
                        'asterias_topic_partitions{topic="orders"}', "count(asterias:up) == 1",
                        'ALERTS{alertname="AsteriasFinding",code="queue-full",severity="warning"}'):
-        poll(lambda: query(expression), 30, expression)
+        poll(lambda: query(expression), PATIENCE, expression)
     false_alarms = 'ALERTS{alertname=~".*(Down|Scrape|Certificate|NoLeader).*"}'
-    poll(lambda: not query(false_alarms), 30, "no false alarm")
+    poll(lambda: not query(false_alarms), PATIENCE, "no false alarm")
 
 
 def test_prometheus_runs_every_query_of_the_dashboard(query):
@@ -104,14 +104,16 @@ def test_prometheus_runs_every_query_of_the_dashboard(query):
         for expression in (target["expr"] for target in panel.get("targets", [])):
             query(expression)  # an invalid query gets the status 400 or 422
             if panel["title"] in ("Connections by protocol", "Free disk", "Nodes up"):
-                poll(lambda: query(expression), 30, expression)
+                poll(lambda: query(expression), PATIENCE, expression)
 
 
 def test_each_used_metric_exists_and_promtool_objects_only_to_a_released_name(secured):
     def page(path):
         request = urllib.request.Request(f"https://{text_of(secured.nodes[0].http)}{path}")
         request.add_header("Authorization", basic("prometheus", PASSWORD))
-        with urllib.request.urlopen(request, timeout=30, context=secured.login.tls) as reply:
+        with urllib.request.urlopen(
+            request, timeout=SHORT_PATIENCE, context=secured.login.tls
+        ) as reply:
             return reply.read().decode()
 
     pages = "".join(page(f"/metrics{name}") for name in ("", "/why", "/queues", "/topics"))
@@ -136,7 +138,7 @@ def test_the_metrics_of_a_keyspace_show_commands_a_lost_replica_and_a_lost_major
         assert send(leader.resp, [("SET", key, "v")]) == ["OK"]
     assert metric("command_duration_seconds_count") - before == 2
     for name in ("leader", "copies_missing", "lag_entries", "lag_seconds_sum"):
-        poll(lambda: metric(name) > 0, 20, name)
+        poll(lambda: metric(name) > 0, PATIENCE, name)
     assert not metric("leaderless")
     followers[1].kill()
-    poll(lambda: metric("leaderless"), 20, "leaderless")
+    poll(lambda: metric("leaderless"), PATIENCE, "leaderless")

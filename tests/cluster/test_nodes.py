@@ -9,7 +9,7 @@ from _cli import REFUSED, USAGE
 from _cluster import fetch, free_ports, run
 from _growth import Growing, command, listed
 from _load import History, Load, judge, read_all
-from _tap import poll
+from _tap import PATIENCE, poll
 
 SEED = 25
 
@@ -69,7 +69,7 @@ def a_stopped_node_moves_to_another_address_and_zone(cluster):
     command(cluster.nodes[4], "node", "move", 3, "%s:%d" % node.peer)
     restart(cluster, node, "--shards", "2", "--zone", "b")
     wanted = {"peer": "%s:%d" % node.peer, "up": True, "zone": "b"}.items()
-    poll(lambda: wanted <= listed(cluster.nodes[4])["nodes"][0].items(), 20, "its new entry")
+    poll(lambda: wanted <= listed(cluster.nodes[4])["nodes"][0].items(), PATIENCE, "its new entry")
 
 
 def all_nodes_restart_with_other_numbers_of_shards(cluster):
@@ -79,7 +79,7 @@ def all_nodes_restart_with_other_numbers_of_shards(cluster):
     for node, count in zip(nodes, counts):
         node.options = ["--shards", str(count)]
         node.start()
-    cluster.wait_ready(60)
+    cluster.wait_ready()
     journals = [sum(name.startswith("journal") for name in os.listdir(n.data)) for n in nodes]
     assert journals == counts
 
@@ -94,10 +94,14 @@ def a_keyspace_without_replicas_is_reported_left_out_of_backups_and_dropped(clus
     assert json.loads(run(*backup, "--timeout", 8, "--json").stdout)["left_out"] == ["lonely"]
     assert done("backup", "prune", backups, "--keep", 1)["deleted"] == []
     assert "keyspace lonely has no leader" in command(asked, "node", "remove", 6, code=REFUSED)
-    poll(lambda: '"lonely","severity":"critical"' in fetch(asked.http, "/v1/why"), 30, "a finding")
+    poll(
+        lambda: '"lonely","severity":"critical"' in fetch(asked.http, "/v1/why"),
+        PATIENCE,
+        "a finding",
+    )
     command(asked, "node", "remove", 6, "--force", "--no-wait")
     command(asked, "keyspace", "drop", "lonely", "--force", "--timeout", 60)
-    poll(lambda: len(listed(asked)["nodes"]) == 3, 60, "its removal")
+    poll(lambda: len(listed(asked)["nodes"]) == 3, PATIENCE, "its removal")
 
 
 @pytest.mark.long

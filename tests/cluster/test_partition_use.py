@@ -3,7 +3,7 @@ import pytest
 from _cluster import run
 from _http import Http
 from _resp import Error, attempt, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 LIMIT = 400_000
 VALUE = 1000 * "x"
@@ -24,7 +24,7 @@ def size(cluster):
         parts = described(cluster)["usage"]["parts"]
         return all(part["is_exact"] for part in parts) and [part["bytes"] for part in parts]
 
-    return sum(poll(counted, 60, "all partitions are counted"))
+    return sum(poll(counted, PATIENCE, "all partitions are counted"))
 
 
 def limit(cluster, *options):
@@ -35,7 +35,7 @@ def limit(cluster, *options):
 
 def fill(node, prefix, count):
     """Returns how many of the writes were refused."""
-    with node.resp_client(120) as client:
+    with node.resp_client(PATIENCE) as client:
         replies = [attempt(client, "SET", f"{prefix}{i}", VALUE) for i in range(count)]
     refused = [reply for reply in replies if isinstance(reply, Error)]
     assert all(error.code == "OOM" for error in refused), refused
@@ -55,7 +55,7 @@ def test_one_partition_borrows_the_whole_limit_and_gives_it_back(cluster):
 
 def test_a_transaction_whose_parts_do_not_fit_together_is_refused(cluster):
     limit(cluster)
-    with cluster.nodes[0].resp_client(120) as client, pytest.raises(Error, match="^OOM"):
+    with cluster.nodes[0].resp_client(PATIENCE) as client, pytest.raises(Error, match="^OOM"):
         client.call("MSET", *(word for key in "abcd" for word in (key, LIMIT // 3 * "x")))
 
 
@@ -77,7 +77,7 @@ def test_a_cache_lends_what_is_free_and_takes_it_back(cluster):
     assert fill(cluster.nodes[0], "{one}", 350) == 0
     assert send(cluster.nodes[0].resp, [("DBSIZE",)]) == [350]
     assert fill(cluster.nodes[1], "spread", 600) == 0
-    poll(lambda: 0.9 * LIMIT < size(cluster) <= 1.02 * LIMIT, 60, "the cache is about full")
+    poll(lambda: 0.9 * LIMIT < size(cluster) <= 1.02 * LIMIT, PATIENCE, "the cache is about full")
     parts = described(cluster)["usage"]["parts"]
     assert all(part["bytes"] > LIMIT / 6 for part in parts), parts
 
@@ -86,7 +86,7 @@ def test_a_cache_lends_what_is_free_and_takes_it_back(cluster):
 def test_auto_splits_by_size(cluster):
     send(cluster.nodes[0].resp, [("SET", f"k{i}", VALUE) for i in range(600)])
     cluster.keyspace("set", "default", "--partitions", "auto")
-    poll(lambda: described(cluster)["partitions"] >= 3, 120, "it is split")
+    poll(lambda: described(cluster)["partitions"] >= 3, PATIENCE, "it is split")
     assert described(cluster)["partitions_auto"]
     assert send(cluster.nodes[0].resp, [("DBSIZE",)]) == [600]
 
@@ -99,7 +99,7 @@ def test_a_hot_key_is_named_only_to_users(cluster, node):
         send(node.resp, [("INCR", "hot\x1b") for _ in range(200)])
         return "more partitions would not help" in command(cluster, "why").stdout
 
-    poll(is_blamed, 60, "why names the cause")
+    poll(is_blamed, PATIENCE, "why names the cause")
     text = command(cluster, "keyspace", "describe", "default").stdout
     assert "Hot: key hot\\x1b, 100 %" in text and "8192-16383" in text
     hottest = Http(node).ask("GET", "/v1/keyspace?usage=1").ok()["keyspaces"][0]["usage"]["hottest"]
@@ -116,7 +116,7 @@ def test_a_dry_run_tells_what_would_move_and_revisions_rise_over_the_move(cluste
     def plan():
         return cluster.keyspace("set", "default", "--partitions", 4, "--dry-run")
 
-    poll(lambda: 100_000 < plan()["moved_bytes"] < 120_000, 60, "the size is known")
+    poll(lambda: 100_000 < plan()["moved_bytes"] < 120_000, PATIENCE, "the size is known")
     assert plan()["moves"] == 1 and described(cluster)["partitions"] == 1
     for change in (("set", "default", "--partitions", 4), ("create", "cart", "--move")):
         cluster.keyspace(*change)

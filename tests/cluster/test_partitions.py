@@ -7,7 +7,7 @@ import pytest
 from _background import beside
 from _cluster import run
 from _resp import encode, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 KEYS = 3000
 # A starved machine must not pass for an error of the move.
@@ -62,7 +62,7 @@ class Writer:
         assert [*map(int, values)] == 4 * [self.count]
 
     def run(self, stop):
-        with self.node.resp_client(120) as client:
+        with self.node.resp_client(PATIENCE) as client:
             while True:
                 self.step(client)
                 if stop.is_set():
@@ -74,7 +74,7 @@ def test_clients_notice_no_split_and_no_merge(cluster, seed):
     writers = [Writer(node, f"w{node.index}", seed + node.index) for node in cluster.nodes]
 
     def count(stop):
-        with cluster.nodes[1].resp_client(120) as client:
+        with cluster.nodes[1].resp_client(PATIENCE) as client:
             while not stop.is_set():
                 assert sorted(client.call("KEYS", "k*")) == sorted(keys)
                 assert scanned(client) >= keys
@@ -94,7 +94,7 @@ def test_a_new_keyspace_takes_its_keys_from_all_partitions_of_default(cluster, s
     writer = Writer(cluster.nodes[1], "cart:w", seed)
     with beside(writer.run):
         cluster.keyspace("create", "cart", "--move", "--partitions", 2)
-    with cluster.nodes[2].resp_client(120) as client:
+    with cluster.nodes[2].resp_client(PATIENCE) as client:
         assert client.call("DBSIZE") == len(keys) + 6
         address = "{}:{}".format(*writer.node.http)
         refused = run("keyspace", "drop", "cart", "--node-address", address)
@@ -102,7 +102,7 @@ def test_a_new_keyspace_takes_its_keys_from_all_partitions_of_default(cluster, s
         writer.check(client)
         cluster.keyspace("drop", "cart", "--force")
         assert client.call("DBSIZE") == KEYS
-    poll(lambda: not any("cart" in name for name in cluster.groups()), 60, "its groups go")
+    poll(lambda: not any("cart" in name for name in cluster.groups()), PATIENCE, "its groups go")
 
 
 def test_a_split_goes_on_after_its_node_is_killed(cluster):
@@ -124,12 +124,12 @@ def test_a_command_on_all_keys_begins_again_if_its_first_group_has_retired(clust
     def replies_after(wanted, *commands):
         """The gateway stands still during the move, so it wakes with the old partitions."""
         with contextlib.ExitStack() as stack:
-            clients = [stack.enter_context(gateway.resp_client(120)) for _ in commands]
+            clients = [stack.enter_context(gateway.resp_client(PATIENCE)) for _ in commands]
             assert [client.call("DBSIZE") for client in clients] == len(clients) * [KEYS]
             gateway.stop()
             for client, command in zip(clients, commands):
                 client.send(encode(*command))
-            cluster.leader("system", 60)
+            cluster.leader("system")
             cluster.divide(wanted)
             gateway.carry_on()
             return [client.reply() for client in clients]
@@ -147,7 +147,7 @@ def test_a_scan_outlives_its_partition_and_a_request_its_group(cluster, node):
     request = ("ASTERIAS.REQUEST", "me", 1, "INCR", "once")
     assert send(node.resp, [request]) == [1]
     layouts = iter([2, 5, 1])
-    with node.resp_client(120) as client:
+    with node.resp_client(PATIENCE) as client:
         assert scanned(client, lambda: cluster.divide(next(layouts, 1))) == keys | {b"once"}
         assert send(node.resp, [request]) == [1]
         digest = client.call("SCRIPT", "LOAD", "return redis.call('incr', 'once')")
@@ -181,7 +181,11 @@ def test_new_partitions_stay_where_an_operator_has_moved_the_keyspace(cluster):
     address = ["--keyspace", "placed", "--node-address", "{}:{}".format(*cluster.nodes[0].http)]
     assert run("replica", "replace", "--from", 1, "--node", 3, *address).returncode == 0
     former = next(node for node in cluster.nodes if node.status()["node"] == 1)
-    poll(lambda: "placed" not in str(former.status(60)["groups"]), 60, "the old copy goes")
+    poll(
+        lambda: "placed" not in str(former.status(PATIENCE)["groups"]),
+        PATIENCE,
+        "the old copy goes",
+    )
     cluster.divide(2, "placed")
     groups = json.loads(run("replica", "list", "--json", *address[2:]).stdout)["groups"]
     assert [g["leader"] for g in groups if "placed" in g["keyspace"]] == [3, 3, 3]

@@ -8,7 +8,7 @@ import pathlib
 import pytest
 from _cli import CHECK_FAILED, DONE, USAGE, assert_contains, asterias, await_why, told
 from _http import Http
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 OK = (200, "ok\n")
 OWN = "/readyz?scope=node"
@@ -22,7 +22,7 @@ def probe(node, path, timeout=30):
 
 
 def wait_for_ok(node, path):
-    poll(lambda: probe(node, path) == OK, 20, f"success of {path}")
+    poll(lambda: probe(node, path) == OK, PATIENCE, f"success of {path}")
 
 
 @pytest.mark.cluster(keyspaces=["orders"], shards=2)
@@ -32,7 +32,11 @@ def test_without_a_majority_a_node_is_live_but_not_ready(cluster):
     second.kill()
     wait_for_ok(node, "/readyz")
     third.kill()
-    poll(lambda: probe(node, "/readyz")[1].count("to node 2, node 3") == 2, 20, "both keyspaces")
+    poll(
+        lambda: probe(node, "/readyz")[1].count("to node 2, node 3") == 2,
+        PATIENCE,
+        "both keyspaces",
+    )
     status, text = probe(node, "/readyz")
     assert status == probe(node, "/health")[0] == 503 and text.endswith("\nreadyz check failed\n")
     assert_contains(
@@ -51,7 +55,7 @@ def test_without_a_majority_a_node_is_live_but_not_ready(cluster):
 
 def test_a_node_passes_its_own_probe_once_it_has_caught_up_whichever_keyspace_is_down(cluster):
     def position(node, name):
-        groups = node.status(30)["groups"]
+        groups = node.status(SHORT_PATIENCE)["groups"]
         return next(group[name] for group in groups if group["keyspace"] == "default")
 
     *others, late = cluster.nodes
@@ -60,13 +64,13 @@ def test_a_node_passes_its_own_probe_once_it_has_caught_up_whichever_keyspace_is
     cluster.restart(*others)
     for node in others:
         wait_for_ok(node, OWN)
-        poll(lambda: probe(node, "/readyz")[0] == 503, 20, "the outage of the keyspace")
+        poll(lambda: probe(node, "/readyz")[0] == 503, PATIENCE, "the outage of the keyspace")
         assert probe(node, OWN) == OK
     for number in range(40):
         others[0].call("SET", number, os.urandom(2**20))
     commit = position(cluster.leader(), "commit")
     late.start()
-    poll(lambda: probe(late, OWN) == OK, 60, "the probe of the late node", OSError)
+    poll(lambda: probe(late, OWN) == OK, PATIENCE, "the probe of the late node", OSError)
     assert position(late, "applied") >= commit
 
 
@@ -97,7 +101,7 @@ def test_the_probes_name_a_hung_event_loop_and_do_not_wait_for_it(node):
     with concurrent.futures.ThreadPoolExecutor(48) as pool:
         with thread_stopped(node.process.pid, "ast-shard-1"):
             for page in ("livez", "readyz"):
-                status, text = poll(lambda: any_answer("/" + page), 30, page)
+                status, text = poll(lambda: any_answer("/" + page), SHORT_PATIENCE, page)
                 assert status == 503 and text.endswith(f"\n{page} check failed\n")
                 assert text.startswith("[-]loops failed: the event loop of shard 1 did not ")
     wait_for_ok(node, "/livez")

@@ -9,7 +9,7 @@ from _cluster import kill_together, run
 from _http import Http
 from _moves import has_partitions, order_and_kill
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 
 def recover(node, *options, **keywords):
@@ -45,7 +45,7 @@ def catch_up(cluster, node):
 
     for name in applied(node):
         end = applied(cluster.leader(name))[name]
-        poll(lambda: applied(node)[name] >= end, 20, f"{node} has all of {name}")
+        poll(lambda: applied(node)[name] >= end, PATIENCE, f"{node} has all of {name}")
 
 
 @pytest.mark.cluster(keyspaces=["cart"], shards=2)
@@ -61,7 +61,9 @@ def test_two_of_three_directories_are_deleted_and_the_third_serves_all_that_it_h
     for node in lost:
         shutil.rmtree(node.data)
     address = "%s:%d" % survivor.http
-    poll(lambda: "asterias recover" in run("why", "--node", address).stdout, 20, "why names it")
+    poll(
+        lambda: "asterias recover" in run("why", "--node", address).stdout, PATIENCE, "why names it"
+    )
 
     done = recover(survivor, "--stopped", "1,2", code=0)
     assert "from node 3" in done.stdout and "may be missing" in done.stdout
@@ -71,9 +73,9 @@ def test_two_of_three_directories_are_deleted_and_the_third_serves_all_that_it_h
     assert answered(recover(survivor, "--stopped", "1,2", "--json"))["outcome"] == "done"
 
     newcomers = [cluster.add_node(), cluster.add_node()]
-    poll(lambda: run("why", "--node", address).returncode == 0, 60, "the copies grow back")
+    poll(lambda: run("why", "--node", address).returncode == 0, PATIENCE, "the copies grow back")
     survivor.kill()
-    poll(lambda: cluster.answers(newcomers[0], "cart:7"), 20, "the new nodes serve")
+    poll(lambda: cluster.answers(newcomers[0], "cart:7"), PATIENCE, "the new nodes serve")
     with newcomers[0].resp_client() as client:
         assert (client.call("GET", "cart:7"), client.call("HLEN", "wide")) == (b"value 7", 600)
 
@@ -103,17 +105,19 @@ def test_the_operator_sees_the_plan_and_has_to_name_the_lost_nodes(cluster):
 def test_what_the_lost_side_gave_out_is_never_given_again_and_that_side_is_refused(cluster):
     *lost, survivor = cluster.nodes
     run("keyspace", "set", "default", "--history", "on", "--node", "%s:%d" % survivor.http, code=0)
-    poll(lambda: Http(lost[0]).ask("GET", "/v1/feed?key=k")["history"], 20, "the history is on")
+    poll(
+        lambda: Http(lost[0]).ask("GET", "/v1/feed?key=k")["history"], PATIENCE, "the history is on"
+    )
     put(lost[0], "kept")
     catch_up(cluster, survivor)
     survivor.kill()
-    poll(lambda: cluster.answers(lost[0]), 20, "two nodes serve")
+    poll(lambda: cluster.answers(lost[0]), PATIENCE, "two nodes serve")
     old = [put(lost[0], f"lost {i}") for i in range(5)]
     cursor = Http(lost[0]).ask("GET", "/v1/feed?key=k").ok()["cursor"]
     kill_together(lost)
 
     survivor.start()
-    poll(survivor.status, 20, "the survivor answers")
+    poll(survivor.status, PATIENCE, "the survivor answers")
     assert answered(recover(survivor, "--stopped", "1,2", "--json"))["outcome"] == "done"
     assert Http(survivor).ask("GET", "/v1/kv/k").body == b"kept"
     new = [put(survivor, f"new {i}") for i in range(10)]
@@ -126,7 +130,7 @@ def test_what_the_lost_side_gave_out_is_never_given_again_and_that_side_is_refus
         for node in lost:
             node.start()
         for node in lost:
-            assert node.process.wait(30) == 5
+            assert node.process.wait(SHORT_PATIENCE) == 5
             node.kill()
             assert f"{node} was given up when its cluster was recovered" in node.log()[-600:]
     assert Http(survivor).call("GETSET", "k", "last") == "new 9"
@@ -165,7 +169,7 @@ def test_a_survivor_that_missed_the_creation_and_the_drop_of_keyspaces_serves_ev
     informed.call("MSET", "moved:k", "stale", "moved:deleted", "stale", "lost:k", "kept")
     catch_up(cluster, behind)
     behind.kill()
-    poll(lambda: cluster.answers(informed), 20, "two nodes serve")
+    poll(lambda: cluster.answers(informed), PATIENCE, "two nodes serve")
     keyspace("drop", "dropped")
     keyspace("create", "moved", "--move", "--on", "4")
     keyspace("create", "lost", "--move", "--on", "1")
@@ -174,7 +178,7 @@ def test_a_survivor_that_missed_the_creation_and_the_drop_of_keyspaces_serves_ev
     kill_together(lost)
 
     behind.start()
-    poll(behind.status, 20, "the survivor answers")
+    poll(behind.status, PATIENCE, "the survivor answers")
     answered(recover(informed, "--stopped", "1,2", "--empty", "lost", "--json"))
     with informed.resp_client() as client:
         assert sorted(client.call("KEYS", "*")) == [b"lost:k", b"moved:k"]
@@ -196,7 +200,7 @@ def fill_partitions(cluster):
 
 
 def expect_all_keys(node, values):
-    with node.resp_client(120) as client:
+    with node.resp_client(PATIENCE) as client:
         assert client.call("MGET", *values) == [*values.values()]
         assert client.call("LRANGE", "list", 0, -1) == [b"%d" % i for i in range(500)]
         assert client.call("DBSIZE") == len(values) + 1
@@ -222,7 +226,11 @@ def test_partitions_are_recovered_and_their_move_goes_on(cluster, phase):
 
     done = answered(recover(survivor, "--stopped", "%d,%d" % tuple(lost), "--json"))
     assert done["outcome"] == "done"
-    poll(lambda: has_partitions(survivor, 2 if phase else 3), 120, "the partitions are as ordered")
+    poll(
+        lambda: has_partitions(survivor, 2 if phase else 3),
+        PATIENCE,
+        "the partitions are as ordered",
+    )
     expect_all_keys(survivor, values)
     cluster.divide(4)
     expect_all_keys(survivor, values)

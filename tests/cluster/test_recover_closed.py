@@ -3,7 +3,7 @@ import pytest
 from _cluster import free_ports, kill_together, run
 from _resp import Error
 from _secure import Login, SecureCluster, text_of
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 
 def test_users_and_keys_outlive_new_addresses_and_a_recovery():
@@ -20,12 +20,16 @@ def test_users_and_keys_outlive_new_addresses_and_a_recovery():
             node.peer, node.join = (node.host, port), survivor
         cluster.revive(*cluster.nodes)
         listed = lambda: {node["peer"] for node in operator.asks("node", "list", *at)["nodes"]}
-        poll(lambda: listed() == {text_of(n.peer) for n in cluster.nodes}, 30, "new addresses")
+        poll(
+            lambda: listed() == {text_of(n.peer) for n in cluster.nodes}, PATIENCE, "new addresses"
+        )
 
         # After a restart, the survivor has its users only from its own disk.
         kill_together(cluster.nodes)
         survivor.start()
-        poll(lambda: operator.tries("recover", "--dry-run", *at).returncode == 0, 30, "a plan")
+        poll(
+            lambda: operator.tries("recover", "--dry-run", *at).returncode == 0, PATIENCE, "a plan"
+        )
         order = ("recover", "--stopped", "1,2", *at)
         as_eve = operator.environment | {"ASTERIAS_PASSWORD": "eve's secret"}
         refused = run(*order, "--user", "eve", env=as_eve)
@@ -40,7 +44,7 @@ def test_users_and_keys_outlive_new_addresses_and_a_recovery():
         for node in lost:
             node.start()
         for node in lost:
-            assert node.process.wait(30) == 5
+            assert node.process.wait(SHORT_PATIENCE) == 5
             node.kill()
             assert f"{node} was given up" in node.log()[-600:]
 

@@ -14,7 +14,7 @@ from _kafka import read_all, servers
 from _locks import fields, surely
 from _released import FOLDER, Released, unpack_backups
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, poll
 from botocore.exceptions import ClientError
 from paho.mqtt import subscribe
 
@@ -37,9 +37,9 @@ def move_to_packs(cluster):
     asterias(cluster.nodes[1], "verify", "@files")
     assert not any(holds(one, "**/*.pack") or holds(one, "*-bulk") for one in cluster.nodes)
     documents = ("JSON.MSET", "doc", "$", 1, "wide:doc", "$", 1)  # evaluated at the coordinator
-    poll(lambda: "finalize" in str(send(cluster.nodes[1].resp, [documents])), 60, "a refusal")
+    poll(lambda: "finalize" in str(send(cluster.nodes[1].resp, [documents])), PATIENCE, "a refusal")
     cluster.finalize()
-    poll(lambda: all(holds(one, "**/*.pack") for one in cluster.nodes), 60, "the first packs")
+    poll(lambda: all(holds(one, "**/*.pack") for one in cluster.nodes), PATIENCE, "the first packs")
     cluster.restart(*cluster.nodes)
     assert all(holds(one, "journal-*-bulk") for one in cluster.nodes)
 

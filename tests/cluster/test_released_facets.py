@@ -15,12 +15,11 @@ from _cli import asterias
 from _cluster import fetch_json
 from _locks import lease, next_token, surely
 from _released import RELEASES, Released, content, differences
-from _tap import poll
+from _tap import PATIENCE, poll
 from paho.mqtt import publish, subscribe
 
 pytestmark = pytest.mark.long
 
-PATIENCE = 120
 DATABASE = 13  # the releases have no keys in it
 
 

@@ -6,7 +6,7 @@ from _released import Released, archives, clusters_in, content, content_at, diff
 from _released import unpack_backups
 from _released_keys import DEADLINE, REQUEST, YEAR, expired
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.long
 
@@ -25,7 +25,7 @@ def assert_sets_need_the_finalize(node):
     commands = [("SELECT", 11), ("SADD", "new", "member")]
     assert "asterias upgrade finalize" in str(send(node.resp, commands)[1])
     told(node, "upgrade", "finalize")
-    poll(lambda: send(node.resp, commands)[1] == 1, 10, "a new set")
+    poll(lambda: send(node.resp, commands)[1] == 1, PATIENCE, "a new set")
 
 
 def assert_abilities_need_no_finalize(cluster, backups, wanted):
@@ -68,6 +68,6 @@ def test_every_key_is_there_and_expires_on_time(start_cluster, archive):
             now = DEADLINE + year * YEAR + YEAR // 2
             passed = sum(deadline <= now for deadline in deadlines)
             cluster.clock.set(now / 1000)
-            poll(lambda: expired(cluster) >= passed, 120, f"the deletion of {passed} keys")
+            poll(lambda: expired(cluster) >= passed, PATIENCE, f"the deletion of {passed} keys")
             assert_content(cluster, content_at(wanted, now))
             assert expired(cluster) == passed

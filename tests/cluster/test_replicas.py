@@ -7,7 +7,7 @@ from _cli import CHECK_FAILED, DONE, FAILED, REFUSED, UNREACHABLE, USAGE, await_
 from _cli import Background, assert_contains, assert_ended, asterias, told
 from _cluster import run
 from _resp import send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.long, pytest.mark.cluster(nodes=4, keyspaces=["orders"])]
 
@@ -27,7 +27,7 @@ class Operator:
         return ["replica", *line.split(), *named, "--node-address", "%s:%d" % self.asked.http]
 
     def run(self, line, keyspace="default"):
-        return run(*self.words(line, keyspace), timeout=120)
+        return run(*self.words(line, keyspace), timeout=PATIENCE)
 
     def change(self, line, warning=""):
         done = self.run(line)
@@ -51,7 +51,7 @@ class Operator:
 
         self.node[number].kill()
         self.asked = self.asked if self.asked.alive() else self.cluster.running()[0]
-        poll(lambda: not is_connected(), 20, f"the loss of node {number}")
+        poll(lambda: not is_connected(), PATIENCE, f"the loss of node {number}")
 
 
 @pytest.fixture
@@ -87,7 +87,7 @@ def test_replicas_are_listed_added_replaced_and_removed_and_the_lead_is_transfer
     def silent():
         return [member["node"] for member in me.group()["members"] if not member["heard"]]
 
-    poll(lambda: silent() == [dead], 20, "the leader noticing the loss")
+    poll(lambda: silent() == [dead], PATIENCE, "the leader noticing the loss")
     assert_ended(me.run(f"remove --node {other}"), REFUSED, "2 of 3 replicas", "--force")
     too_few = "of the 2 voters that would remain only 1 were heard lately"
     assert_ended(me.run(f"remove --node {other} --force"), REFUSED, too_few)
@@ -116,14 +116,14 @@ def test_fewer_replicas_than_wanted_need_force_and_are_reported(me):
         return [each["severity"] for each in told(me.asked, "why", code=CHECK_FAILED)["findings"]]
 
     # The removed replica causes a warning of its own until it is deleted.
-    poll(lambda: severities() == ["critical"], 20, "a single finding")
+    poll(lambda: severities() == ["critical"], PATIENCE, "a single finding")
     assert_contains(me.run("list", keyspace=None).stdout, "default: led by node", "1 of 3 replicas")
     status = asterias(me.node[first], "status")
     assert_contains(status, " 1/3", f"{one[7:]}. Next: asterias replica add")
 
     # Neither an orderly removal nor a first start is logged as an error.
     removed = me.node[third]
-    poll(lambda: "its data on this node was deleted" in removed.log(), 20, "the deletion")
+    poll(lambda: "its data on this node was deleted" in removed.log(), PATIENCE, "the deletion")
     assert "replica: group 2: deleting the replica: this replica was removed" in removed.log()
     for node in me.cluster.nodes:
         assert " error " not in node.log()
@@ -167,18 +167,18 @@ def test_a_waiting_command_asks_other_nodes_when_its_node_dies(me):
         me.asked.kill()
         assert any("; asking " in line for line in command.stderr)
         me.node[late].start()
-        assert (command.communicate(timeout=120)[0], command.returncode) == ("done\n", DONE)
+        assert (command.communicate(timeout=PATIENCE)[0], command.returncode) == ("done\n", DONE)
 
     # When all nodes are gone, the command says what is known of the change.
     me.asked.start()
-    poll(lambda: me.cluster.answers(me.asked), 30, f"{me.asked} serving again")
+    poll(lambda: me.cluster.answers(me.asked), PATIENCE, f"{me.asked} serving again")
     me.kill(late)
     me.change(f"remove --node {late}")
     with Background(*add, "--json") as command:
         assert any(f"node {late} catches up" in line for line in command.stderr)
         for node in me.cluster.nodes:
             node.kill()
-        output, errors = command.communicate(timeout=120)
+        output, errors = command.communicate(timeout=PATIENCE)
     assert command.returncode == json.loads(output)["exit_code"] == UNREACHABLE
     assert_contains(errors, "no node answers", "The request was accepted", "asterias replica list")
     assert_ended(run(*add), UNREACHABLE)
@@ -198,7 +198,7 @@ def test_list_names_the_keyspaces_that_it_cannot_ask_and_ends_with_4(me):
         parts = ("default: led by node", "system: could not be asked: no leader of keyspace")
         return done.returncode == CHECK_FAILED and all(part in done.stdout for part in parts)
 
-    poll(is_partial, 30, "a partial list")
+    poll(is_partial, PATIENCE, "a partial list")
     listed = json.loads(me.run("list --json", keyspace=None).stdout)
     assert "system" in [each["of"] for each in listed["not_asked"]]
     assert "default" in [each["keyspace"] for each in listed["groups"]]

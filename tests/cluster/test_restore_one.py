@@ -6,10 +6,11 @@ import pytest
 from _amqp import connect, drain
 from _backup import done, refused, resp, write
 from _cli import CHECK_FAILED, REFUSED, USAGE, told
-from _kafka import PATIENCE, servers
+from _kafka import servers
 from _locks import fields
 from _resp import Error
 from _s3 import client, content
+from _tap import PATIENCE
 from _topics import read_all
 
 pytestmark = pytest.mark.together

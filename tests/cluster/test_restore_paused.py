@@ -18,7 +18,7 @@ from _cluster import ASTERIAS, ROOT
 from _flows import Service
 from _locks import surely
 from _programs import needs_sandbox
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import close, logged_in, order
 from samples.applications import (
     Applications,
@@ -30,7 +30,6 @@ from samples.applications import (
 )
 from samples.coordination import Etcd
 from samples.devices import Devices
-from samples.sample import PATIENCE
 from samples.secured import Secured
 from samples.services import Routes
 from samples.sql import Postgres

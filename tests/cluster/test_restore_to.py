@@ -13,7 +13,7 @@ from _cli import CHECK_FAILED, REFUSED, USAGE, told
 from _cluster import run
 from _locks import fields
 from _modes import create
-from _tap import poll
+from _tap import PATIENCE, poll
 from _topics import read_all
 
 pytestmark = pytest.mark.together
@@ -41,7 +41,7 @@ def test_a_moment_under_load_has_no_half_transfer(start_cluster, tmp_path, seed)
 
     def transfer(number, stop):
         chance = random.Random(seed + number)
-        with source.nodes[0].resp_client(120) as client:
+        with source.nodes[0].resp_client(PATIENCE) as client:
             for count in counts_until(stop):
                 payer, payee = chance.sample(ACCOUNTS, 2)
                 amount, bill = chance.randint(1, 1000), f"bills/{number}/{count}"
@@ -58,7 +58,9 @@ def test_a_moment_under_load_has_no_half_transfer(start_cluster, tmp_path, seed)
                 assert len(client.call("EXEC")) == 5
 
     with beside(*(functools.partial(transfer, number) for number in range(3))):
-        (before,) = poll(lambda: [n for n in ask(source, ("LLEN", "paid")) if n], 60, "a transfer")
+        (before,) = poll(
+            lambda: [n for n in ask(source, ("LLEN", "paid")) if n], PATIENCE, "a transfer"
+        )
         with beside(lambda _: source.divide(2)):
             moment = moment_now(source, store)
     source.nodes[0].kill()

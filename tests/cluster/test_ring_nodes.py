@@ -6,7 +6,7 @@ from _backup import ask, done, http, refused, write
 from _cli import REFUSED
 from _cluster import kill_together, run
 from _modes import number_of
-from _tap import poll
+from _tap import PATIENCE, poll
 
 KEYS = [f"cart:{i}" for i in range(200)]
 
@@ -25,13 +25,13 @@ def await_ring(cluster, numbers):
         return sorted((copy["node"], copy["standing"], copy["answers"]) for copy in copies)
 
     wanted = [(number, "member", True) for number in sorted(numbers)]
-    poll(lambda: ring() == wanted, 60, f"a ring of {numbers}")
+    poll(lambda: ring() == wanted, PATIENCE, f"a ring of {numbers}")
 
 
 def expect_all_keys(cluster):
     """A node prefers its own copy, so reads through all nodes ask each owner alone."""
     for node in cluster.running():
-        with node.resp_client(30) as client:
+        with node.resp_client() as client:
             found = client.call("ASTERIAS.WITH", "r=1", "MGET", *KEYS)
         assert found == [key.encode() for key in KEYS], node
 
@@ -51,7 +51,7 @@ def test_nodes_join_drain_die_and_are_replaced(cluster):
     await_ring(cluster, [1, 2, 3, 4])
 
     own_group = ("replica", "list", "--keyspace", "cart", *http(cluster))
-    poll(lambda: done(*own_group)["copies"] == 3, 60, "a group that outlives one node")
+    poll(lambda: done(*own_group)["copies"] == 3, PATIENCE, "a group that outlives one node")
     dead = number_of(third)
     third.kill()
     done("node", "remove", dead, *http(cluster))
@@ -63,10 +63,10 @@ def test_nodes_join_drain_die_and_are_replaced(cluster):
     second.kill()
     shutil.rmtree(second.data)
     second.start()
-    poll(lambda: cluster.answers(second), 60, "the empty directory serving")
+    poll(lambda: cluster.answers(second), PATIENCE, "the empty directory serving")
     await_ring(cluster, left)
     expect_all_keys(cluster)
-    poll(lambda: ask(cluster, ("DBSIZE",)) == [len(KEYS)], 60, "no surplus copy of any key")
+    poll(lambda: ask(cluster, ("DBSIZE",)) == [len(KEYS)], PATIENCE, "no surplus copy of any key")
 
 
 def test_the_only_owner_of_keys_is_not_removed_unasked(cluster):

@@ -11,7 +11,7 @@ from _door_load import PORTS, DoorLoad
 from _load import History, Load, judge, read_all
 from _released import differences
 from _released_keys import collections
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 KEYSPACES = ["default", "orders"]
 OPERATIONS = 500  # answered in each state of the cluster
@@ -49,7 +49,7 @@ class Mixed(Cluster):
         print(f"{step.__name__}, to {' '.join(programs)}: gap {self.gaps[-1] * 1000:.0f} ms")
 
     def levels(self, node):
-        return fetch_json(node.http, "/v1/upgrade", 30)
+        return fetch_json(node.http, "/v1/upgrade", SHORT_PATIENCE)
 
     def check_collections(self):
         for node in self.running():
@@ -57,7 +57,7 @@ class Mixed(Cluster):
 
     def write_collections(self, node):
         commands, self.collections = collections(self.rounds)
-        with node.resp_client(60) as client:
+        with node.resp_client(PATIENCE) as client:
             client.call("SELECT", 1)
             client.call("FLUSHDB")
             for command in commands:
@@ -84,7 +84,7 @@ def switch(cluster, load, node, program):
     if random.Random(f"{cluster.seed}/{cluster.rounds}").random() < 0.5:
         node.kill()
     else:
-        assert node.terminate(30) == 0
+        assert node.terminate(SHORT_PATIENCE) == 0
     load.wait_for(OPERATIONS, f"without {node}")
     node.program = program
     cluster.revive(node)
@@ -126,7 +126,7 @@ def back_up_and_restore(cluster):
 def finalize(cluster, _):
     assert done("upgrade", "finalize", *http(cluster))["finalized"]
     for node in cluster.founders:
-        poll(lambda: cluster.levels(node)["finalized"], 10, f"{node} knows the new level")
+        poll(lambda: cluster.levels(node)["finalized"], PATIENCE, f"{node} knows the new level")
     cluster.check_collections()
     cluster.write_collections(cluster.nodes[0])
     cluster.check_collections()
@@ -134,7 +134,7 @@ def finalize(cluster, _):
 
 def expect_refused(node, text):
     node.start()
-    node.process.wait(30)
+    node.process.wait(SHORT_PATIENCE)
     node.kill()
     # The log has its own thread, so its lines may follow the final error.
     assert text in last_lines(node.log(), 8)
@@ -144,7 +144,7 @@ def no_way_back(cluster):
     expect_refused(cluster.newcomer(cluster.earlier, cluster.nodes[0]), "runs an earlier version")
     assert len(cluster.levels(cluster.nodes[0])["nodes"]) == 3
     node = cluster.nodes[2]
-    node.terminate(30)
+    node.terminate(SHORT_PATIENCE)
     node.program = cluster.earlier
     expect_refused(node, "version")
     node.program = ASTERIAS

@@ -23,7 +23,7 @@ from _secure import (
     text_of,
     watch_renewals,
 )
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import openssl
 
 
@@ -173,7 +173,7 @@ def test_nodes_join_are_replaced_and_removed():
         assert "only with a token" in operator.tries(*fourth.command()[1:]).stderr
         fourth.options += ["--join-token", cluster.token()]
         fourth.start()
-        poll(lambda: cluster.answers(fourth), 60, "the new directory serving")
+        poll(lambda: cluster.answers(fourth), PATIENCE, "the new directory serving")
         fourth.kill()
         new, fourth.data, fourth.options = fourth.data, old, []
         assert "has taken the place of node 4" in operator.tries(*fourth.command()[1:]).stderr
@@ -196,12 +196,12 @@ def test_nodes_find_each_other_at_new_addresses_and_one_goes_on_alone():
         cluster.revive(*cluster.nodes)
         cluster.wait_well()
         kill_together([second, third])
-        poll(lambda: "asterias recover" in operator.tries("why").stdout, 30, "the advice")
+        poll(lambda: "asterias recover" in operator.tries("why").stdout, PATIENCE, "the advice")
         operator.does("recover", "--stopped", "2,3")
         assert operator.does("kv", "get", "cart:7") == "apples\n"
         cluster.add_node("--join-token", cluster.token())
         third.start()
-        poll(lambda: "refused a connection" in first.log(), 30, "the refusal of a lost node")
+        poll(lambda: "refused a connection" in first.log(), PATIENCE, "the refusal of a lost node")
 
 
 def test_a_node_of_another_cluster_is_refused_by_name(tmp_path):
@@ -211,7 +211,7 @@ def test_a_node_of_another_cluster_is_refused_by_name(tmp_path):
         Operator(str(tmp_path)).does("init", "--secure", "--data", foreign.data)
         with foreign:
             named = "not known in this cluster: its certificate is that of 'node 1 of cluster"
-            poll(lambda: named in ours.nodes[0].log(), 30, "the refusal")
+            poll(lambda: named in ours.nodes[0].log(), PATIENCE, "the refusal")
 
 
 def test_a_running_cluster_is_closed_under_load():
@@ -220,7 +220,9 @@ def test_a_running_cluster_is_closed_under_load():
         operator = close_under_load(cluster, capture, writes=5)
         cluster.nodes[0].kill()
         cluster.nodes[0].start()
-        poll(lambda: operator.tries("why").stdout.startswith("All is well"), 60, "the restart")
+        poll(
+            lambda: operator.tries("why").stdout.startswith("All is well"), PATIENCE, "the restart"
+        )
 
 
 def test_a_half_closed_cluster_keeps_its_secrets_and_waits_for_all_nodes(start_cluster):
@@ -246,7 +248,7 @@ def test_certificates_are_renewed_also_by_a_node_that_was_off_for_longer():
         away.kill()
         cluster.wait_ready()
         watch_renewals(cluster, 1)
-        poll(lambda: time.time() > end + 3, 30, "the end of the last certificate")
+        poll(lambda: time.time() > end + 3, PATIENCE, "the end of the last certificate")
         cluster.nodes.append(away)
         cluster.revive(away)
 
@@ -259,11 +261,13 @@ def test_a_relay_between_members_works_with_tls(tmp_path):
         first, second, _ = cluster.nodes
         cluster.wait_well()
         transfer = ("replica", "transfer", "--keyspace", "default", "--node", 1)
-        poll(lambda: cluster.operator.tries(*transfer).returncode == 0, 30, "node 1 leading")
+        poll(lambda: cluster.operator.tries(*transfer).returncode == 0, PATIENCE, "node 1 leading")
         (tmp_path / "0").write_text(text_of(second.peer))
         (tmp_path / "1").write_text(text_of(first.peer))
         relayed = "node 1 is reached through node 3"
-        poll(lambda: cluster.answers(second) and relayed in second.log(), 60, "a relayed read")
+        poll(
+            lambda: cluster.answers(second) and relayed in second.log(), PATIENCE, "a relayed read"
+        )
 
 
 def test_the_authority_is_the_operators_own_and_can_be_replaced(tmp_path):
@@ -300,7 +304,7 @@ def test_an_authority_that_has_expired_can_be_replaced(tmp_path):
     long_ago = (*clock.prefix()[1:], "ASAN_OPTIONS=verify_asan_link_order=0", node.program)
     assert run(*long_ago, *init, program="env", env=operator.environment).returncode == 0
     with node:
-        poll(lambda: "expired" in operator.tries("why").stderr, 30, "the refusal")
+        poll(lambda: "expired" in operator.tries("why").stderr, PATIENCE, "the refusal")
         assert "asterias secure authority" in operator.tries("why").stderr
         operator.does("secure", "authority")
         operator.login().connect(node).close()
@@ -355,7 +359,7 @@ def test_a_node_with_a_certificate_and_users_of_its_own_keeps_them(tmp_path):
     login = ("--node", text_of(node.http), "--password-file", tmp_path / "password")
     operator.does("init", "--data", node.data)
     with node:
-        poll(lambda: operator.tries("why", *login).returncode == 0, 30, "the node")
+        poll(lambda: operator.tries("why", *login).returncode == 0, PATIENCE, "the node")
         assert "--tls-ca" in operator.tries("secure", *login).stderr
         operator.does("secure", "--finish", *login, "--tls-ca", authority[0])
         operator.does("kv", "put", "a", "1", *login, "--tls-ca", authority[0])

@@ -11,7 +11,7 @@ from _cluster import ASTERIAS, Cluster, Node, fetch
 from _http import Http
 from _sandbox import GATEWAY, Network
 from _secure import Capture, Operator, SecureCluster, close_under_load, text_of, watch_renewals
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.soak("secure")
 
@@ -37,7 +37,7 @@ def test_three_empty_machines_become_a_secured_cluster_by_the_lines_that_init_pr
     start(0, first)
     start(1, other.replace("--host", "--host 0.0.0.0 --advertise"))
     start(2, other.replace("--host", "--host :: --advertise"))
-    poll(lambda: operator.tries("why").stdout.startswith("All is well"), 60, "all is well")
+    poll(lambda: operator.tries("why").stdout.startswith("All is well"), PATIENCE, "all is well")
     operator.does("kv", "put", "cart:7", "apples", "--node", f"{network.host(1)}:6379")
     operator.does("bench", "set", "--connections", 4, "--seconds", 2, "--keys", 100)
     third = ("kv", "get", "cart:7", "--node", f"{network.host(2)}:6379")
@@ -62,11 +62,11 @@ def test_why_names_the_open_ports_beyond_loopback_until_the_cluster_is_secured(s
     for node in cluster.nodes:
         node.prefix = network.prefix(node.index)
     operator, first = Operator(cluster.directory), text_of(start_cluster(cluster).nodes[0].http)
-    poll(lambda: operator.tries("why", "--node", first).returncode == 0, 60, "exit code 0")
+    poll(lambda: operator.tries("why", "--node", first).returncode == 0, PATIENCE, "exit code 0")
     why = operator.does("why", "--node", first)
     assert "but is open to strangers" in why and "peer port" in why and "Run asterias secure" in why
     operator.does("secure", "--finish", "--node", first)
-    poll(lambda: operator.tries("why").stdout.startswith("All is well"), 60, "all is well")
+    poll(lambda: operator.tries("why").stdout.startswith("All is well"), PATIENCE, "all is well")
 
 
 def test_a_cluster_is_secured_under_load_and_its_peer_port_shows_no_data():
@@ -90,7 +90,7 @@ def begin_tls(cluster):
         nodes = json.loads(fetch(first, "/v1/secure"))["nodes"]
         return all(node["stage"] == "mixed" and node["plain_links"] == 0 for node in nodes)
 
-    poll(has_changed, 30, "TLS between the nodes")
+    poll(has_changed, PATIENCE, "TLS between the nodes")
 
 
 def write_rate(cluster, pipeline, *login):

@@ -12,7 +12,7 @@ from _cluster import Cluster, run
 from _resp import Error
 from _secure import SecureCluster, text_of
 from _sites import Standby, await_copy, await_phase, site
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 QUICK = ("--moment-interval", "50ms")
 PASSING = (OSError, Error)
@@ -28,7 +28,7 @@ def start_pair(start_cluster, nodes=1, **doors):
 
 
 def await_value(node, key, value):
-    poll(lambda: node.call("GET", key) == value, 30, f"{key} at {node}", ignoring=PASSING)
+    poll(lambda: node.call("GET", key) == value, PATIENCE, f"{key} at {node}", ignoring=PASSING)
 
 
 def expect_read_only(node, *words):
@@ -72,7 +72,7 @@ class Orders:
 
     def await_more(self):
         count = len(self.acknowledged)
-        poll(lambda: len(self.acknowledged) > count + 3, 60, "more orders")
+        poll(lambda: len(self.acknowledged) > count + 3, PATIENCE, "more orders")
 
     def expect_all(self, node):
         wanted = [str(number).encode() for number in self.acknowledged]
@@ -98,8 +98,8 @@ def test_a_standby_serves_reads_and_refuses_writes_and_orders(start_cluster):
     for address, path in ((second.http, "/v1/kv/a"), (second.s3, "/docs/a")):
         request = urllib.request.Request(f"http://{text_of(address)}{path}", b"1", method="PUT")
         with pytest.raises(urllib.error.HTTPError, match="503"):
-            urllib.request.urlopen(request, timeout=30)
-    with socket.create_connection(second.mqtt, 30) as device:
+            urllib.request.urlopen(request, timeout=SHORT_PATIENCE)
+    with socket.create_connection(second.mqtt, SHORT_PATIENCE) as device:
         device.sendall(b"\x10\x10\x00\x04MQTT\x04\x00\x00\x3c\x00\x04lamp")
         assert device.recv(4) == b""
     for order in ("keyspace create cart", "user add ann --role admin", "config set balance off"):
@@ -150,7 +150,7 @@ def test_after_a_forced_promotion_the_old_site_stops_and_follows_again(start_clu
     await_phase(old, "fenced")
     assert findings(old) == {"site-superseded"} and first.call("GET", "lost") == b"1"
     assert finished(first, "why").returncode == CHECK_FAILED
-    poll(lambda: not findings(new), 30, "the end of the warning")
+    poll(lambda: not findings(new), PATIENCE, "the end of the warning")
     site(old, "follow", "--discard", "--yes")
     await_value(first, "later", b"1")
     assert first.call("MGET", "kept", "lost") == [b"1", None]
@@ -160,13 +160,13 @@ def test_a_promoted_site_warns_until_it_has_a_schedule_too(start_cluster, tmp_pa
     old, new, _ = start_pair(start_cluster)
     order = ("backup", "schedule", tmp_path / "store", "--unencrypted")
     told(old.nodes[0], *order)
-    poll(lambda: site(new)["lacks_schedule"], 30, "the news of the schedule")
+    poll(lambda: site(new)["lacks_schedule"], PATIENCE, "the news of the schedule")
     assert not findings(new)
     old.nodes[0].kill()
     site(new, "promote", "--force", "--yes")
     new.nodes[0].kill()
     new.revive(new.nodes[0])
-    poll(lambda: "site-unscheduled" in findings(new), 30, "the warning")
+    poll(lambda: "site-unscheduled" in findings(new), PATIENCE, "the warning")
     told(new.nodes[0], *order)
     assert "site-unscheduled" not in findings(new)
 
@@ -192,7 +192,7 @@ def test_a_secured_standby_has_the_authority_and_the_users_of_its_primary(start_
         client.call("ACL", "SETUSER", "shop", "on", ">password", "+@all", "~*")
         client.call("SET", "a", "1")
     there = ("--profile", primary.operator.profile, "--node", text_of(standby.nodes[0].http))
-    poll(lambda: "lag_ms" in primary.operator.asks("site", *there), 60, "the first copy")
+    poll(lambda: "lag_ms" in primary.operator.asks("site", *there), PATIENCE, "the first copy")
     primary.operator.does("site", "promote", *there)
     with primary.login.without_password(standby.nodes[0]) as client:
         with pytest.raises(Error, match="NOAUTH"):
@@ -224,7 +224,7 @@ def test_a_kill_in_any_phase_of_a_switch_loses_no_write(start_cluster):
             killer.start()
             try:
                 site(standby, "promote")
-                poll(lambda: not killer.is_alive(), 60, f"the phase {phase}")
+                poll(lambda: not killer.is_alive(), PATIENCE, f"the phase {phase}")
             finally:
                 stops.set()
             victims.revive(leader)

@@ -9,7 +9,7 @@ from _cli import REFUSED
 from _cluster import run
 from _resp import Error, send
 from _sites import Standby, await_copy, site
-from _tap import poll
+from _tap import PATIENCE, poll
 
 OPTIONS = ("--moment-interval", "50ms", "--command-timeout", "60s")
 ACCOUNTS = [f"{keyspace}:{number}" for keyspace in ("north", "south") for number in range(3)]
@@ -26,7 +26,9 @@ def start_standby(start_cluster, primary, options=OPTIONS, **arguments):
 def catch_up(primary, standby):
     mark = primary.running()[0].call("INCR", "mark")
     there = standby.running()[0]
-    poll(lambda: int(there.call("GET", "mark") or 0) == mark, 120, "the mark", ignoring=PASSING)
+    poll(
+        lambda: int(there.call("GET", "mark") or 0) == mark, PATIENCE, "the mark", ignoring=PASSING
+    )
 
 
 def content(node):
@@ -43,7 +45,7 @@ def transfers(node):
     """Moves money between keyspaces, and churns a list that is too large for one record."""
 
     def task(stop):
-        with node.resp_client(120) as client:
+        with node.resp_client(PATIENCE) as client:
             client.call("RPUSH", "south:log", *range(300))
             for number in counts_until(stop):
                 payer, payee = random.sample(ACCOUNTS, 2)
@@ -57,7 +59,7 @@ def transfers(node):
 
 def audits(node):
     def task(stop):
-        with node.resp_client(120) as client:
+        with node.resp_client(PATIENCE) as client:
             for _ in counts_until(stop):
                 assert total(client) == 0
                 assert client.call("LLEN", "south:log") in (0, 300)
@@ -113,7 +115,11 @@ def test_a_move_goes_on_after_a_forced_promotion(start_cluster):
     with beside(transfers(first), audits(second)):
         order = ("keyspace", "set", "south", "--partitions", 4, "--timeout", 1)
         run(*order, "--node-address", "{}:{}".format(*first.http))  # the move outlasts the command
-        poll(lambda: first.metric("asterias_keyspace_moved_bytes_total") > 200_000, 60, "the move")
+        poll(
+            lambda: first.metric("asterias_keyspace_moved_bytes_total") > 200_000,
+            PATIENCE,
+            "the move",
+        )
     first.call("DEL", *keys[:1000])  # the new partitions have these keys already
     catch_up(primary, standby)
     first.kill()
@@ -139,7 +145,7 @@ def test_a_standby_does_without_one_node_in_the_modes_sync_and_ap(start_cluster)
     first.call("SADD", "likes:post", "ann")
     catch_up(primary, standby)
     assert second.call("GET", "books:1") == b"paid"
-    poll(lambda: second.call("SCARD", "likes:post") == 1, 60, "the ring", ignoring=PASSING)
+    poll(lambda: second.call("SCARD", "likes:post") == 1, PATIENCE, "the ring", ignoring=PASSING)
     assert "node 3" in site(standby, "promote", code=REFUSED)["error"]
     for node in primary.nodes:
         node.kill()
@@ -150,7 +156,7 @@ def test_a_standby_does_without_one_node_in_the_modes_sync_and_ap(start_cluster)
         words = (("ASTERIAS.CONSISTENCY", "w=3,strict"), ("SADD", "likes:post", "bob"))
         return not any(isinstance(reply, Error) for reply in send(late.resp, words))
 
-    poll(is_written_to_all_copies, 60, "the late copy")
+    poll(is_written_to_all_copies, PATIENCE, "the late copy")
     assert late.call("SCARD", "likes:post") == 2
 
 

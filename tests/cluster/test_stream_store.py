@@ -8,7 +8,7 @@ from _backup import ask, done, http, refused, resp, write
 from _cli import REFUSED, USAGE
 from _cluster import fetch
 from _store import EMPTY, LOST, Proxy, WebDav, environment, is_listing
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.together
 
@@ -41,10 +41,12 @@ def test_a_remote_that_fails_loses_nothing_and_its_token_stays_secret(
         faults += [404, 404, 404, None, 500, LOST, EMPTY]
         write(cluster, ("SET", "during", 2))
         joined = cluster.add_node()
-        (ticket,) = poll(lambda: tickets_of(joined), 30, "the keys on a node that joined later")
+        (ticket,) = poll(
+            lambda: tickets_of(joined), PATIENCE, "the keys on a node that joined later"
+        )
         assert TOKEN.encode() in ticket.read_bytes()
         assert stat.S_IMODE(ticket.stat().st_mode) == 0o600
-        poll(lambda: not faults and store_errors(cluster), 120, "the end of the faults")
+        poll(lambda: not faults and store_errors(cluster), PATIENCE, "the end of the faults")
         done("backup", "now", *http(cluster))
         new = start_cluster(nodes=1)
         done("restore", target, "--to", "latest", *resp(new), env=env)
@@ -52,7 +54,7 @@ def test_a_remote_that_fails_loses_nothing_and_its_token_stays_secret(
         for node in cluster.nodes:
             assert TOKEN not in node.log() + fetch(node.http, "/v1/backup")
         done("backup", "schedule", "--off", *http(cluster))
-        poll(lambda: not any(map(tickets_of, cluster.nodes)), 30, "the end of the keys")
+        poll(lambda: not any(map(tickets_of, cluster.nodes)), PATIENCE, "the end of the keys")
 
 
 @pytest.mark.namespaces

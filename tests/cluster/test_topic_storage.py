@@ -4,9 +4,9 @@ import os
 
 import pytest
 from _cli import asterias
-from _kafka import PATIENCE, Wire, batch, read_all, servers
+from _kafka import Wire, batch, read_all, servers
 from _replicas import lead_from_snapshot
-from _tap import poll
+from _tap import PATIENCE, poll
 from _usage import allocated_bytes
 
 

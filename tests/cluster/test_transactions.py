@@ -6,7 +6,7 @@ import random
 import pytest
 from _cluster import run
 from _resp import Error, encode, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 ACCOUNTS = [f"{prefix}account{i}" for prefix in ("", "bank:") for i in range(5)]
 MANY = range(3000)
@@ -44,7 +44,7 @@ def test_all_clients_of_hot_keys_make_progress_and_nobody_sees_half(divided, see
 
     def work(number):
         chance = random.Random(seed + number)
-        with cluster.nodes[number % 3].resp_client(120) as client:
+        with cluster.nodes[number % 3].resp_client(PATIENCE) as client:
             for _ in range(8):
                 while number % 2 and not transfer(client, chance):
                     pass
@@ -64,26 +64,26 @@ def test_the_keys_of_a_dead_coordinator_are_freed_and_whole(divided, seed):
 
     def work(number):
         chance = random.Random(seed + number)
-        with contextlib.suppress(OSError), victim.resp_client(120) as client:
+        with contextlib.suppress(OSError), victim.resp_client(PATIENCE) as client:
             while True:
                 transfer(client, chance)
 
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         futures = [pool.submit(work, number) for number in range(8)]
         try:
-            poll(lambda: victim.metric(CROSSED) > 200, 120, "transfers")
+            poll(lambda: victim.metric(CROSSED) > 200, PATIENCE, "transfers")
         finally:
             victim.kill()
         for future in futures:
             future.result()
-    with other.resp_client(120) as client:
+    with other.resp_client(PATIENCE) as client:
         assert total(client) == 1000
         assert client.call("DEL", *ACCOUNTS) == len(ACCOUNTS)
 
 
 def test_large_collections_meet_over_groups(divided):
     node = divided(1).nodes[0]
-    with node.resp_client(120) as client:
+    with node.resp_client(PATIENCE) as client:
         client.call("RPUSH", "list", *MANY)
         client.call("RENAME", "list", "bank:list")
         assert client.call("LMOVE", "bank:list", "list", "RIGHT", "LEFT") == b"2999"
@@ -112,7 +112,7 @@ def test_a_named_transaction_runs_once_also_after_its_keys_have_moved(divided):
 def test_a_refusal_of_one_group_leaves_nothing_in_the_others(divided):
     cluster = divided(1)
     cluster.keyspace("set", "bank", "--bytes-max", "1KiB")
-    with cluster.nodes[0].resp_client(120) as client:
+    with cluster.nodes[0].resp_client(PATIENCE) as client:
         with pytest.raises(Error, match="^OOM"):
             client.call("MSET", "a", 1, "bank:a", 2000 * "x", "b", 1)
         assert client.call("MSETNX", "a", 1, "bank:a", 1) == 1
@@ -148,16 +148,18 @@ def test_a_transaction_is_in_doubt_while_its_anchor_is_away(start_cluster):
     def listed():
         return run("transaction", "list", "--node-address", "{}:{}".format(*node.http)).stdout
 
-    with node.resp_client(120) as client, node.resp_client(120) as other:
+    with node.resp_client(PATIENCE) as client, node.resp_client(PATIENCE) as other:
         assert client.call("MSET", "near:a", 1, "far:a", 1) == "OK"
         anchor.kill()
         client.send(encode("MSET", "near:a", 2, "far:a", 2))
-        poll(lambda: "locks 'near:a', waits for far" in listed(), 60, "a transaction in doubt")
+        poll(
+            lambda: "locks 'near:a', waits for far" in listed(), PATIENCE, "a transaction in doubt"
+        )
         assert other.call("INCR", "near:b") == 1
         anchor.start()
         assert client.reply() == "OK"
         assert other.call("MGET", "near:a", "far:a") == [b"2", b"2"]
-    poll(lambda: listed() == "No leader has a transaction in doubt.\n", 60, "an empty list")
+    poll(lambda: listed() == "No leader has a transaction in doubt.\n", PATIENCE, "an empty list")
 
 
 def test_concurrent_transactions_do_not_pass_a_limit(divided):
@@ -165,7 +167,7 @@ def test_concurrent_transactions_do_not_pass_a_limit(divided):
     cluster.keyspace("set", "bank", "--bytes-max", "1MiB")
     cluster.keyspace("create", "last")
     with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(cluster.nodes[0].resp_client(120)) for _ in range(30)]
+        clients = [stack.enter_context(cluster.nodes[0].resp_client(PATIENCE)) for _ in range(30)]
         for i, client in enumerate(clients):
             client.send(encode("MSET", f"bank:{i}", 200_000 * "x", f"last:{i}", 1))
         replies = [str(client.reply())[:3] for client in clients]

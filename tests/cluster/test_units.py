@@ -7,11 +7,10 @@ from _cli import CHECK_FAILED, REFUSED, asterias, finished, told
 from _cluster import run
 from _locks import code_of, surely
 from _released import FOLDER, Released
-from _tap import poll
+from _tap import PATIENCE, poll
 from _topics import create, findings, read_all
 
 MIB = 2**20
-PATIENCE = 120
 LARGE = bytes(range(256)) * (8 * MIB // 256)  # it has a chunk in each group
 
 

@@ -5,7 +5,7 @@ from _backup import refused, write
 from _cli import USAGE
 from _cluster import kill_together, run
 from _http import Http
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def await_finding(node, keyspace, text):
@@ -14,7 +14,7 @@ def await_finding(node, keyspace, text):
         found = json.loads(why.stdout)["findings"]
         return next((f for f in found if f["keyspace"] == keyspace and text in f["what"]), None)
 
-    return poll(finding, 30, f"a finding about {keyspace} with '{text}'")
+    return poll(finding, PATIENCE, f"a finding about {keyspace} with '{text}'")
 
 
 def readiness(node):
@@ -26,7 +26,7 @@ def test_an_ap_keyspace_needs_no_majority(cluster):
     cluster.keyspace("create", "strict", "--mode=ap", "--consistency=strict")
     alone = cluster.nodes[0]
     at = ("--node", "%s:%d" % alone.http)
-    poll(lambda: run("why", *at).returncode == 0, 30, "no finding")
+    poll(lambda: run("why", *at).returncode == 0, PATIENCE, "no finding")
     refused(USAGE, "has the mode ap", "verify", "cart", *at)
 
     kill_together(cluster.nodes[1:])
@@ -39,7 +39,7 @@ def test_an_ap_keyspace_needs_no_majority(cluster):
     assert "strict: this node reaches too few" in ready and "cart" not in ready, ready
 
     write(cluster, ("SET", "cart:1", "a"), ("SET", "cart:2", "b"))
-    poll(lambda: alone.metric("asterias_keyspace_unsynced_writes") == 2, 30, "the metric")
+    poll(lambda: alone.metric("asterias_keyspace_unsynced_writes") == 2, PATIENCE, "the metric")
     (row,) = [group for group in alone.status()["groups"] if group["keyspace"] == "cart"]
     assert (row["role"], row["heard"], row["unsynced_writes"]) == ("Peer", 1, 2)
 
@@ -65,7 +65,7 @@ def test_sync_names_the_way_on_and_async_what_may_be_lost(cluster):
     assert order == ["set", "ledger", "--without", str(number)]
     cluster.keyspace(*order)
     await_finding(asked, "ledger", f"may be missing on node {number}")
-    poll(lambda: cluster.answers(asked, "ledger:1"), 30, "service without the copy")
+    poll(lambda: cluster.answers(asked, "ledger:1"), PATIENCE, "service without the copy")
 
     cluster.add_node()
     stuck = await_finding(asked, "cart", "the change of its ring cannot continue")

@@ -9,7 +9,7 @@ import os
 import pytest
 from _cluster import HOST, run
 from _load import History, Load, judge, judge_can_fail, read_all
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 pytestmark = pytest.mark.cluster(keyspaces=["orders"])
 
@@ -22,7 +22,7 @@ def door_of(node):
 
 
 def order(door, what, *arguments):
-    told = run("replica", what, "--keyspace", "default", *arguments, *door, timeout=90)
+    told = run("replica", what, "--keyspace", "default", *arguments, *door, timeout=PATIENCE)
     assert (told.returncode, told.stdout) == (0, "done\n"), f"{what} {told.stderr}"
 
 
@@ -54,11 +54,13 @@ def lose_the_leader(cluster, load, witness):
     (behind,) = [node for node in cluster.nodes if node not in (leader, witness)]
     behind.stop()
     load.wait_for(DURING, f"without {behind}")
-    poll(lambda: why_says(leader, "stops if one more fails"), 20, "why says how many are left")
+    poll(
+        lambda: why_says(leader, "stops if one more fails"), PATIENCE, "why says how many are left"
+    )
     leader.kill()
     behind.carry_on()
     load.wait_for(DURING, f"without {leader}")
-    poll(lambda: cluster.leader("default") is behind, 20, f"{behind} leads")
+    poll(lambda: cluster.leader("default") is behind, SHORT_PATIENCE, f"{behind} leads")
     leader.start()
     return f"{leader} died while {behind} was behind"
 
@@ -72,7 +74,9 @@ def witness(cluster):
 def test_status_and_why_show_the_witness(witness):
     told = [group["membership"] for group in witness.status()["groups"] if group["group"] == 2]
     assert "w" in told[0].split("voters")[1]
-    poll(lambda: why_says(witness, "2 of 3 replicas"), 20, "why says that a replica is missing")
+    poll(
+        lambda: why_says(witness, "2 of 3 replicas"), PATIENCE, "why says that a replica is missing"
+    )
 
 
 def test_no_acknowledged_write_is_lost_with_the_leader(cluster, witness, seed):

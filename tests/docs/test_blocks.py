@@ -44,14 +44,12 @@ import time
 
 import pytest
 from _cluster import ASTERIAS, ROOT, free_ports
-from _tap import poll
+from _tap import LONG_PATIENCE, PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
 # Sessions run in threads, while pytest changes os.environ. So they use this copy.
 ENVIRONMENT = {k: v for k, v in os.environ.items() if not k.startswith("ASTERIAS")}
-SECONDS_MAX = 240  # only a command that hangs takes this long
-UNTIL_SECONDS_MAX = 30
 # Most sessions have three nodes. Together they must not delay a command beyond its timeout of 5 s.
 SESSIONS_AT_ONCE = 6
 PORTS = (*range(2379, 2382), *range(6379, 6384), *range(8079, 8085), *range(7400, 7405))
@@ -251,7 +249,7 @@ class Session:
         script = f"{{ {command}\n}} < /dev/null 2>&1\nprintf '\\n=== exit code %d\\n' $?\n"
         self.shell.stdin.write((f"set -e\n{script}set +e\n" if strict else script).encode())
         self.shell.stdin.flush()
-        output, deadline = b"", time.monotonic() + SECONDS_MAX
+        output, deadline = b"", time.monotonic() + LONG_PATIENCE
         pipe = select.poll()
         pipe.register(self.shell.stdout, select.POLLIN)
         while not (end := re.search(rb"\n=== exit code (\d+)\n", output)):
@@ -274,7 +272,7 @@ class Session:
         elif "goes on" in block.comments:
             self.begin(*block.commands()[0])
         elif block.language == "console":
-            deadline = time.monotonic() + UNTIL_SECONDS_MAX * ("until" in block.comments)
+            deadline = time.monotonic() + PATIENCE * ("until" in block.comments)
             while difference := self.first_difference(block):
                 assert time.monotonic() < deadline, difference
                 time.sleep(0.05)  # between two attempts
@@ -307,7 +305,7 @@ class Session:
             assert process.poll() is None, output
             return matches(output, wanted)
 
-        poll(has_printed, SECONDS_MAX, f"the output of `{command}`")
+        poll(has_printed, LONG_PATIENCE, f"the output of `{command}`")
 
     def end_going_on(self):
         for process in self.going_on:

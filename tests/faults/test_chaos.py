@@ -98,7 +98,7 @@ class Chaos:
             load.wait_for_everybody(AFTER, "after the faults")
             self.cluster.expect_alive()
         load.end()
-        self.cluster.wait_ready(40)
+        self.cluster.wait_ready()
         self.cluster.expect_serving()
         found = read_all(self.cluster.nodes, history, load.all_keys(), self.rounds)
         self.read_again(self.prng.sample(sorted(self.settled), min(SAMPLE, len(self.settled))))

@@ -21,7 +21,7 @@ from _damage import (
     segments,
     whole_tables,
 )
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
@@ -45,7 +45,7 @@ def extent(request):
 def patient(start_shared, extent):
     """Its tables on disk have overwritten, deleted and untouched keys."""
     cluster = start_shared(options=["--memtable-mib", "1", "--repair", "off"])
-    with cluster.nodes[0].resp_client(30) as client:
+    with cluster.nodes[0].resp_client() as client:
         for i, key in enumerate(CONTENT):
             client.call("SET", key, value_of(i, 1))
         for i, key in enumerate(CONTENT):
@@ -55,7 +55,7 @@ def patient(start_shared, extent):
                 client.call("DEL", key)
         for _ in range(100 if extent == "all" else 0):  # the journal gets several segments
             client.call("SET", "large", b"x" * (1 << 20))
-    poll(lambda: whole_tables(f"{cluster.nodes[2].data}/engine"), 30, "a table of the engine")
+    poll(lambda: whole_tables(f"{cluster.nodes[2].data}/engine"), PATIENCE, "a table of the engine")
     return Patient(cluster, CONTENT)
 
 

@@ -28,7 +28,7 @@ from _damage import (
     serves,
     table_places,
 )
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
@@ -62,7 +62,7 @@ class Receiver:
         redirection = self.proxy.prefix(_proxy.build(cluster.directory))
         for node in self.others:
             node.prefix = redirection
-        with start(cluster).nodes[0].resp_client(30) as client:
+        with start(cluster).nodes[0].resp_client() as client:
             for _ in range(1500):  # more entries than the log keeps (`compact_entries`)
                 client.call("INCR", "entries")
             for key, value in CONTENT.items():
@@ -82,7 +82,7 @@ class Receiver:
             assert done.returncode == 0 or "ask again" in done.stderr, done  # after an election
             return done.returncode == 0
 
-        poll(is_done, 60, f"replica {verb}")
+        poll(is_done, PATIENCE, f"replica {verb}")
 
     def lead(self, node):
         def leads():
@@ -91,7 +91,7 @@ class Receiver:
             self.replica("transfer", "--node", node.status()["node"], "--timeout", 5)
             return False
 
-        poll(leads, 60, f"{node} as the leader")
+        poll(leads, PATIENCE, f"{node} as the leader")
 
     def begin_snapshot(self, hook=None):
         """Removes the node's replica and adds it again. The hook sees the snapshot's frames."""
@@ -104,8 +104,8 @@ class Receiver:
     def hold_last_piece(self):
         hold = _proxy.Hold(GROUP, lambda frame: frame.last)
         self.begin_snapshot(hold)
-        assert hold.reached.wait(60)
-        poll(self.staged, 30, "a staged file")
+        assert hold.reached.wait(PATIENCE)
+        poll(self.staged, PATIENCE, "a staged file")
         return hold
 
     def install_slowly(self):
@@ -143,7 +143,7 @@ class Receiver:
 
     def check(self):
         """Reads all keys through each node, and then from the engine of this node as the leader."""
-        poll(self.has_installed, 60, "the installed snapshot")
+        poll(self.has_installed, PATIENCE, "the installed snapshot")
         self.proxy.on_snapshot = None
         check_content(self.cluster, CONTENT, *self.cluster.nodes)
         self.lead(self.node)
@@ -165,7 +165,9 @@ def kill_while_staged(receiver):
 def kill_when_begun(receiver):
     """The journal has the begin record, and the engine has ingested nothing."""
     receiver.install_slowly()
-    poll(lambda: receiver.begin_record() and len(receiver.staged()) > 2, 30, "the begin record")
+    poll(
+        lambda: receiver.begin_record() and len(receiver.staged()) > 2, PATIENCE, "the begin record"
+    )
     receiver.kill()
     assert receiver.begin_record() and not receiver.is_ingesting(), "the kill came too late"
 
@@ -173,10 +175,10 @@ def kill_when_begun(receiver):
 def kill_when_ingested(receiver):
     """The engine has ingested the files, and the journal lacks the end record."""
     receiver.install_slowly()
-    poll(receiver.is_ingesting, 30, "the ingestion")
+    poll(receiver.is_ingesting, PATIENCE, "the ingestion")
     manifest = max(pathlib.Path(receiver.node.data, "engine").glob("MANIFEST-*"))
     before = manifest.stat().st_size
-    poll(lambda: manifest.stat().st_size > before, 30, "the entry in the manifest")
+    poll(lambda: manifest.stat().st_size > before, PATIENCE, "the entry in the manifest")
     receiver.kill()
     assert receiver.begin_record(), "the kill came too late"
 
@@ -301,7 +303,7 @@ def test_a_damaged_table_is_reported_ends_the_node_in_a_compaction_and_is_salvag
     place = next(place for place in places if place.name.startswith("largest table, a data block"))
     assert patient.verdict(place) == "stopped"
     damaged = 'asterias_keyspace_damaged{keyspace="default"} 1'
-    poll(lambda: damaged in fetch(node.http, "/metrics"), 20, "the metric of damage")
+    poll(lambda: damaged in fetch(node.http, "/metrics"), PATIENCE, "the metric of damage")
     for each in patient.cluster.nodes:
         why = run("why", "--node", "%s:%d" % each.http).stdout
         assert f"node {receiver.number}" in why and "default" in why and "stopped" in why
@@ -316,6 +318,6 @@ def test_a_damaged_table_is_reported_ends_the_node_in_a_compaction_and_is_salvag
     patient.refuses(".sst", "does not help")
     node.options = [*node.options, "--salvage"]
     node.start()
-    poll(lambda: patient.cluster.answers(node), 30, "a start without compactions")
+    poll(lambda: patient.cluster.answers(node), PATIENCE, "a start without compactions")
     node.kill()
     patient.check(*receiver.others)

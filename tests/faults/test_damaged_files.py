@@ -8,7 +8,7 @@ import shutil
 import pytest
 from _cluster import run
 from _damage import Patient, flip, serves
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
@@ -140,13 +140,13 @@ def test_an_empty_disk_replaces_a_node_by_the_steps_of_the_first_release(start_c
     def change_replicas(verb):
         for keyspace in ("default", "system"):
             order = ["--keyspace", keyspace, "--node", number, "--node-address"]
-            run("replica", verb, *order, "%s:%d" % first.http, timeout=90, code=0)
+            run("replica", verb, *order, "%s:%d" % first.http, timeout=PATIENCE, code=0)
 
     shutil.move(node.data, f"{node.data}.old")
     node.options = [*node.options, "--replace", number]
     change_replicas("remove")
     node.start()
-    poll(lambda: cluster.answers(node), 30, "the new node")
+    poll(lambda: cluster.answers(node), PATIENCE, "the new node")
     change_replicas("add")
     patient.check(node)
     cluster.expect_serving()

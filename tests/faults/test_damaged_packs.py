@@ -6,10 +6,9 @@ import pytest
 from _cli import asterias, finished
 from _damage import flip
 from _locks import surely
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 MIB = 2**20
-PATIENCE = 120
 
 
 def tear(path):
@@ -36,7 +35,7 @@ def test_a_flipped_a_torn_and_a_missing_pack_are_replaced(start_cluster):
     surely(healthy, "FILE.CREATE", "b")
     surely(healthy, "FILE.PUT", "b/file", content)
     asterias(healthy, "verify")  # so every replica has applied everything
-    assert victim.terminate(30) == 0
+    assert victim.terminate(SHORT_PATIENCE) == 0
     for harm, path in zip(HARMS, packs_of(victim), strict=True):
         harm(path)
     cluster.revive(victim)

@@ -13,14 +13,13 @@ from _locks import fields, surely
 from _programs import JOBS, job, needs_sandbox, show
 from _resp import Error, attempt
 from _sandbox import MIB, Volume, put_on_volumes
-from _tap import poll
+from _tap import LONG_PATIENCE, PATIENCE, poll
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.long]
 
 VOLUME_MIB = 600
 LEFT = 20 * MIB  # less than a node's reserve
 ENOUGH = 85 * MIB  # writes resume at the reserve and an eighth, which is 68 MiB
-SECONDS = 40  # until writes resume; a node needs one or two on a quiet machine
 NOISE = os.urandom(MIB - 8)  # it cannot be compressed
 
 
@@ -38,7 +37,7 @@ class SmallNode:
         self.kept = {}  # the number of each key's value
 
     def call(self, *words):
-        with self.node.resp_client(60) as client:
+        with self.node.resp_client(PATIENCE) as client:
             return attempt(client, *words)
 
     def accepts(self, *words):
@@ -61,7 +60,7 @@ class SmallNode:
                 keys[key], accepted_at = len(keys), time.monotonic()
             return time.monotonic() - accepted_at > 1
 
-        poll(is_full, 600, "a full disk")
+        poll(is_full, 2 * LONG_PATIENCE, "a full disk")
         self.kept |= {} if options else keys
         return list(keys)
 
@@ -72,14 +71,14 @@ class SmallNode:
 
     def restart(self):
         self.node.start()
-        self.cluster.wait_ready(20)
+        self.cluster.wait_ready()
 
     def check_keys(self):
         for key, at in self.kept.items():
             assert self.call("GETRANGE", key, len(NOISE), -1) == b"%08d" % at, key
 
     def resumes(self, after):
-        poll(self.has_room, SECONDS, f"a write after {after}, at {self.volume.free() >> 20} MiB")
+        poll(self.has_room, PATIENCE, f"a write after {after}, at {self.volume.free() >> 20} MiB")
         self.check_keys()
 
 
@@ -120,27 +119,27 @@ def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(sm
     assert small.call("FLUSHALL") == "OK"
     small.kept = {}
     small.resumes("FLUSHALL")
-    poll(lambda: small.volume.free() > 300 * MIB, SECONDS, "free space")
+    poll(lambda: small.volume.free() > 300 * MIB, PATIENCE, "free space")
 
 
 def test_a_full_disk_keeps_no_user_right_or_password_alive(small):
-    with small.node.resp_client(60) as client:
+    with small.node.resp_client(PATIENCE) as client:
         for number in range(130):  # so many users lie in pages
             rules = ["on", ">old", "+@all", "~*"] if number < 3 else []
             client.call("ACL", "SETUSER", f"u{number}", *rules)
     small.volume.fill(LEFT)
-    poll(lambda: not small.has_room(), SECONDS, "a full disk")
+    poll(lambda: not small.has_room(), PATIENCE, "a full disk")
     assert not small.accepts("ACL", "SETUSER", "new", "on")
     assert small.call("ACL", "DELUSER", "u0") == 1
     assert small.call("ACL", "SETUSER", "u1", "-@write") == "OK"
     assert small.call("ACL", "SETUSER", "u2", "resetpass", ">new") == "OK"
     small.node.kill()
     small.restart()
-    poll(lambda: small.call("AUTH", "u2", "new") == "OK", SECONDS, "the new password")
+    poll(lambda: small.call("AUTH", "u2", "new") == "OK", PATIENCE, "the new password")
     assert [small.call("AUTH", user, "old").code for user in ("u0", "u2")] == 2 * ["WRONGPASS"]
     assert b"no permissions" in small.call("ACL", "DRYRUN", "u1", "SET", "k", "v")
     # A series of changes ends before it has used up the space for deletions.
-    poll(lambda: not small.has_room(), SECONDS, "a full disk")
+    poll(lambda: not small.has_room(), PATIENCE, "a full disk")
     keys = [f"~{number:0900}" for number in range(200)]
     changes = (("ACL", "SETUSER", "u1", "resetkeys", f"~{n}", *keys) for n in range(60))
     assert not all(small.accepts(*change) for change in changes)
@@ -150,7 +149,7 @@ def test_a_full_disk_keeps_no_user_right_or_password_alive(small):
 def test_a_restore_that_has_stopped_at_a_full_disk_can_be_cancelled(small):
     backups = f"{small.cluster.directory}/backups"
     for at in range(100):  # a compaction can take the free space for a moment
-        poll(lambda: small.accepts("SET", f"r{at}", value(at)), SECONDS, "a write")
+        poll(lambda: small.accepts("SET", f"r{at}", value(at)), PATIENCE, "a write")
     asterias(small.node, "backup", backups, "--rate", 0)
     assert small.call("FLUSHALL") == "OK"
     command = line_of(small.node, "restore", backups, "--rate", "4MiB", "--timeout", 3)
@@ -161,11 +160,11 @@ def test_a_restore_that_has_stopped_at_a_full_disk_can_be_cancelled(small):
             small.volume.fill(LEFT)  # also takes what a compaction frees meanwhile
             return restore.poll() is not None
 
-        poll(has_stopped, 60, "the end of the restore")
+        poll(has_stopped, PATIENCE, "the end of the restore")
         errors = restore.stderr.read()
     assert "disk of the leader is full" in errors and "--cancel" in errors
     small.volume.fill(LEFT)
-    cancelled = finished(small.node, "restore", backups, "--cancel", "--timeout", SECONDS)
+    cancelled = finished(small.node, "restore", backups, "--cancel", "--timeout", PATIENCE)
     assert (cancelled.stdout, cancelled.stderr) == (b"Cancelled the restore of default.\n", b"")
     assert small.call("KEYS", "*") == []
     small.volume.clear()
@@ -194,13 +193,13 @@ def test_a_full_node_keeps_no_part_of_a_refused_upload_and_deleted_files_free_sp
     assert small.accepts("FILE.CREATE", "b")
     while small.accepts("FILE.PUT", f"b/{count}", content):
         count += 1
-    poll(lambda: stats()["writing"] == stats()["garbage"] == 0, 60, "the collector")
+    poll(lambda: stats()["writing"] == stats()["garbage"] == 0, PATIENCE, "the collector")
     assert stats()["files"] == count
     for at in range(0, count, 2):
         assert small.call("FILE.GET", f"b/{at}") == content
         assert small.call("FILE.DELETE", f"b/{at}") == 1
     for at in range(15):
-        poll(lambda: small.accepts("FILE.PUT", f"b/new{at}", content), 120, "an upload")
+        poll(lambda: small.accepts("FILE.PUT", f"b/new{at}", content), PATIENCE, "an upload")
 
 
 @needs_sandbox
@@ -222,16 +221,16 @@ def test_jobs_leave_the_reserve_alone_and_run_end_and_are_erased_on_a_full_disk(
 
     serve = "python3 -m http.server $PORT --bind 127.0.0.1 & while sleep 0.1; do date +%s%N; done"
     job(node, "run", "--name", "web", "--restart", "--port", *shell, serve)
-    poll(is_registered, 60, "the service")
+    poll(is_registered, PATIENCE, "the service")
     hog = "for n in $(seq 700); do head -c 1M /dev/zero >> /data/a; sleep 0.02; done"
     small.volume.fill(200 * MIB)
     killed = job(node, "run", "--name", "hog", "--directory", *shell, hog, code=137)
     assert "nearly full" in killed.stderr
     assert small.has_room()
 
-    poll(is_full, SECONDS, "a full disk")
+    poll(is_full, PATIENCE, "a full disk")
     goal = lines_of_output() + 100  # they take longer than the lease
-    poll(lambda: lines_of_output() >= goal, 120, "further output")
+    poll(lambda: lines_of_output() >= goal, PATIENCE, "further output")
     assert is_registered()
     assert show(node, "web")["copies"][0]["restarts"] == 0
     assert "web" in job(node, "ps").stdout
@@ -257,20 +256,20 @@ def test_three_nodes_write_with_one_full_disk_and_read_and_delete_with_three(sta
         cluster.written(leader, "0")
         return cluster.leader() is not leader
 
-    poll(has_handed_over, SECONDS, "another leader")
-    poll(lambda: reports_full_disk(leader), SECONDS, "the report of the full node")
+    poll(has_handed_over, PATIENCE, "another leader")
+    poll(lambda: reports_full_disk(leader), PATIENCE, "the report of the full node")
     for node in cluster.nodes:
-        poll(lambda: cluster.written(node, "1"), SECONDS, f"a write through {node}")
+        poll(lambda: cluster.written(node, "1"), PATIENCE, f"a write through {node}")
 
     with cluster.nodes[0].resp_client() as client:
         client.call("MSET", "kept", "1", "deleted", "1")
         for volume in volumes:
             volume.fill(LEFT)
         text = "disk of the leader is full. Delete keys"
-        poll(lambda: text in str(attempt(client, "SET", "more", "1")), SECONDS, "a refusal")
+        poll(lambda: text in str(attempt(client, "SET", "more", "1")), PATIENCE, "a refusal")
         assert (client.call("GET", "kept"), client.call("DEL", "deleted")) == (b"1", 1)
     for node in cluster.nodes:
-        poll(lambda: reports_full_disk(node), SECONDS, f"the report of {node}")
+        poll(lambda: reports_full_disk(node), PATIENCE, f"the report of {node}")
     for volume in volumes:
         volume.clear()
-    cluster.expect_serving(SECONDS)
+    cluster.expect_serving(PATIENCE)

@@ -7,7 +7,7 @@ import time
 import pytest
 from _cluster import kill_together
 from _load import History, Load, answer_probes, judge, judge_can_fail, late_probes, read_all
-from _tap import poll
+from _tap import PATIENCE, poll
 
 KEYSPACES = ["default", "orders"]
 PAUSE_SECONDS = 2.0
@@ -19,7 +19,7 @@ def stop_leader(leader, load):
     begun = time.monotonic()
     leader.stop()
     load.wait_for(DURING, "while the leader is stopped")
-    poll(lambda: time.monotonic() - begun > PAUSE_SECONDS, 10, "the pause")
+    poll(lambda: time.monotonic() - begun > PAUSE_SECONDS, PATIENCE, "the pause")
     probes = late_probes(load.history, load.all_keys(), leader.resp, load.round)
     leader.carry_on()
     answer_probes(probes)

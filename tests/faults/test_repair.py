@@ -15,14 +15,14 @@ from _locks import surely
 from _released import FOLDER, Released
 from _resp import Error, send
 from _secure import SecureCluster
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 KEYS = 200
 DEFAULT, SYSTEM = 1, 0xFFFFFFFF  # the numbers of keyspaces in the engine
 
 
 def asterias(node, *words, code=None):
-    return run(*words, "--node", "{}:{}".format(*node.http), timeout=120, code=code)
+    return run(*words, "--node", "{}:{}".format(*node.http), timeout=PATIENCE, code=code)
 
 
 def verify(node, *words):
@@ -51,13 +51,13 @@ def replicas(cluster, keyspace="default"):
         group = json.loads(told.stdout) if told.returncode == DONE else {}
         return group.get("settled") and {m["node"]: m["replica"] for m in group["members"]}
 
-    return poll(listed, 60, f"the members of {keyspace}")
+    return poll(listed, PATIENCE, f"the members of {keyspace}")
 
 
 def order(cluster, what, number, *more, keyspace="default"):
     door = "{}:{}".format(*cluster.running()[0].http)
     words = ["replica", what, "--keyspace", keyspace, "--node", number, "--node-address", door]
-    poll(lambda: run(*words, *more).returncode == DONE, 60, f"replica {what}")
+    poll(lambda: run(*words, *more).returncode == DONE, PATIENCE, f"replica {what}")
 
 
 def number_of(node):
@@ -76,7 +76,7 @@ def is_made_anew(cluster, node, before, keyspace="default"):
         now = replicas(cluster, keyspace)
         return now.keys() == before.keys() and now != before and now
 
-    after = poll(is_new, 90, f"a new copy of {keyspace} on {node}")
+    after = poll(is_new, PATIENCE, f"a new copy of {keyspace} on {node}")
     assert [n for n in before if before[n] != after[n]] == [number_of(node)]
 
 
@@ -129,7 +129,7 @@ def damage_journal(node):
 
 def refuses(node, *texts):
     node.start()
-    assert node.process.wait(60) == REFUSED
+    assert node.process.wait(PATIENCE) == REFUSED
     node.process = None
     for text in texts:
         assert text in node.log()
@@ -137,7 +137,7 @@ def refuses(node, *texts):
 
 
 def all_is_well(cluster):
-    poll(lambda: asterias(cluster.nodes[0], "why").returncode == DONE, 60, "all is well")
+    poll(lambda: asterias(cluster.nodes[0], "why").returncode == DONE, PATIENCE, "all is well")
     return asterias(cluster.nodes[0], "why").stdout
 
 
@@ -159,7 +159,7 @@ def test_damaged_packs_cost_only_their_replicas_and_a_missing_one_is_noticed(clu
     assert third.terminate() == DONE
     packs(third)[0].unlink()
     third.start()
-    poll(pathlib.Path(third.data, "set-aside-1").exists, 60, "the directory is set aside")
+    poll(pathlib.Path(third.data, "set-aside-1").exists, PATIENCE, "the directory is set aside")
     all_is_well(cluster)
     assert verify(first)[0] == DONE
     assert surely(third, "FILE.GET", "b/f") == content
@@ -177,7 +177,11 @@ def test_a_changed_record_of_the_leader_is_reported_and_then_mended(cluster):
     assert (code, found["system"]["state"]) == (CHECK_FAILED, "equal")
     default = found["default"]
     assert (default["state"], default["faulty"], default["sound"]) == ("faulty", [2], [1, 3])
-    poll(lambda: "run asterias verify default" in asterias(other, "why").stdout, 20, "a finding")
+    poll(
+        lambda: "run asterias verify default" in asterias(other, "why").stdout,
+        PATIENCE,
+        "a finding",
+    )
     assert replicas(cluster) == before
 
     told = asterias(other, "verify", "default", code=DONE)
@@ -206,7 +210,7 @@ def test_the_scrub_mends_a_lost_record_and_a_foreign_one_in_the_system_keyspace(
     for name, members in before.items():
         is_made_anew(cluster, victim, members, name)
     holds_everything(cluster, victim)
-    poll(lambda: victim.metric("asterias_scrub_last_pass_seconds"), 30, "the end of a pass")
+    poll(lambda: victim.metric("asterias_scrub_last_pass_seconds"), PATIENCE, "the end of a pass")
 
 
 @pytest.mark.cluster(nodes=5, options=["--balance", "off"])
@@ -219,10 +223,10 @@ def test_two_changed_copies_of_five_are_both_mended(cluster):
     started = json.loads(asterias(cluster.nodes[0], "verify", "start", "default", "--json").stdout)
 
     def result():  # asked often, so also between the two repairs
-        told = fetch_json(cluster.nodes[0].http, f"/v1/verify?id={started['id']}", 20)
+        told = fetch_json(cluster.nodes[0].http, f"/v1/verify?id={started['id']}", SHORT_PATIENCE)
         return told["done"] and told["keyspaces"][0]
 
-    found = poll(result, 60, "the end of the verification")
+    found = poll(result, PATIENCE, "the end of the verification")
     assert (found["state"], found["faulty"]) == ("mended", [4, 5])
     for victim in cluster.nodes[3:]:
         holds_everything(cluster, victim)
@@ -241,7 +245,7 @@ def test_without_a_majority_that_agrees_nothing_is_guessed(cluster):
     told = asterias(cluster.nodes[0], "verify", "default", code=CHECK_FAILED)
     assert "the replicas on nodes 1, 2 and 3 differ" in told.stdout
     reason = "no majority of the replicas"
-    poll(lambda: reason in asterias(cluster.nodes[1], "why").stdout, 20, "why")
+    poll(lambda: reason in asterias(cluster.nodes[1], "why").stdout, PATIENCE, "why")
     assert replicas(cluster) == before
 
 
@@ -251,7 +255,7 @@ def test_a_copy_that_stops_at_a_record_that_it_cannot_decode_is_made_anew(cluste
     change_record(cluster, victim, engine_key(b"key7"), lambda record: record[:2])
     order(cluster, "transfer", 2)
     before = replicas(cluster)
-    assert poll(lambda: read(cluster.nodes[0], "key7"), 30, "an answer") == value_of(7)
+    assert poll(lambda: read(cluster.nodes[0], "key7"), PATIENCE, "an answer") == value_of(7)
     is_made_anew(cluster, victim, before)
     holds_everything(cluster, victim)
     assert not list(pathlib.Path(victim.data).glob("set-aside-*"))
@@ -289,7 +293,7 @@ def test_a_node_whose_compaction_meets_a_damaged_table_renews_its_directory(clus
         cluster.nodes[0].call("SET", "key100-filler", random.randbytes(1 << 20))
         return "engine compaction" in victim.log()
 
-    poll(is_compacted, 60, "a compaction")
+    poll(is_compacted, PATIENCE, "a compaction")
     is_made_anew(cluster, victim, before)
     holds_everything(cluster, victim)
 
@@ -325,7 +329,7 @@ def test_the_directory_with_the_only_copy_of_a_keyspace_is_left_as_it_is(cluster
     damage_table(victim)
     code, found = verify(victim, "solo")
     assert (code, found["solo"]["state"]) == (CHECK_FAILED, "faulty")
-    poll(lambda: "solo needs it" in asterias(victim, "why").stdout, 30, "the reason")
+    poll(lambda: "solo needs it" in asterias(victim, "why").stdout, PATIENCE, "the reason")
     damage_journal(victim)
     refuses(victim, "was not repaired, because keyspace solo")
 
@@ -361,7 +365,7 @@ def test_a_recovery_names_a_stopped_copy_and_goes_on_with_it_after_a_restart(clu
     assert stopped in refused.stdout and "Restart that node first" in refused.stdout
     assert survivor.terminate() == DONE
     survivor.start()
-    poll(survivor.status, 20, "the survivor answers")
+    poll(survivor.status, PATIENCE, "the survivor answers")
     done = asterias(survivor, "recover", "--stopped", "1,2", code=DONE)
     assert "the replica on node 3 is damaged" in done.stdout
     assert read(survivor, "key8") == value_of(8)
@@ -461,7 +465,9 @@ def test_the_copies_that_the_first_release_wrote_are_equal_once_the_upgrade_is_f
     with Released(FOLDER / "a61f4af.tar.xz", "three") as cluster:
         node = cluster.nodes[0]
         assert "only after asterias upgrade finalize" in asterias(node, "verify").stderr
-        poll(lambda: asterias(node, "upgrade", "finalize").returncode == DONE, 30, "finalized")
+        poll(
+            lambda: asterias(node, "upgrade", "finalize").returncode == DONE, PATIENCE, "finalized"
+        )
         code, found = verify(node, "--report-only")
         assert (code, found["default"]["sound"]) == (DONE, [1, 2, 3])
 
@@ -472,7 +478,7 @@ def test_a_node_of_a_closed_cluster_renews_its_directory_without_a_token():
         cluster.operator.does("verify")
         damage_journal(victim)
         victim.start()
-        poll(pathlib.Path(victim.data, "set-aside-1").exists, 60, "the files aside")
+        poll(pathlib.Path(victim.data, "set-aside-1").exists, PATIENCE, "the files aside")
         cluster.wait_ready()
         cluster.wait_well()
         assert cluster.operator.asks("verify")["keyspaces"][1]["sound"] == [1, 2, 3]

@@ -15,7 +15,7 @@ import pytest
 from _cluster import fetch
 from _frames import CALL, CALL_REPLY, FORWARD, FORWARD_REPLY, HELLO, RAFT, frame, hello
 from _resp import Error, Resp, encode, send
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
@@ -27,7 +27,7 @@ GET_STATUS = b"GET /status HTTP/1.1\r\nHost: x\r\n"
 @pytest.fixture
 def cluster(shared_cluster):
     yield shared_cluster
-    shared_cluster.expect_serving(20)
+    shared_cluster.expect_serving()
 
 
 @pytest.fixture
@@ -43,7 +43,7 @@ def hold():
 
     def open_links(address, count, data=b""):
         for _ in range(count):
-            link = stack.enter_context(Resp(address, 20))
+            link = stack.enter_context(Resp(address))
             with contextlib.suppress(OSError):  # the node may refuse it
                 link.send(data)
 
@@ -73,14 +73,14 @@ def resident_bytes(node):
 
 
 def assert_serves(node):
-    with node.resp_client(20) as client:
+    with node.resp_client() as client:
         for i in range(20):
             assert (client.call("SET", "good", i), client.call("GET", "good")) == ("OK", b"%d" % i)
 
 
 def start_again(cluster, node):
     node.start()
-    poll(lambda: cluster.answers(node), 30, f"{node} serving again")
+    poll(lambda: cluster.answers(node), PATIENCE, f"{node} serving again")
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,7 @@ def start_again(cluster, node):
     ids=lambda value: value[:30],
 )
 def test_a_broken_resp_request_gets_the_error_of_redis_and_ends_the_connection(node, data, error):
-    with node.resp_client(20) as link:
+    with node.resp_client() as link:
         link.send(data + encode("SET", "behind", "1"))
         reply = link.reply()
         assert isinstance(reply, Error) and str(reply).startswith(f"ERR Protocol error: {error}")
@@ -128,18 +128,18 @@ def test_a_resp_request_may_arrive_byte_by_byte(node):
 
 @pytest.mark.parametrize("index, count", [(0, 10_000), (1, 40_000)])
 def test_a_deep_pipeline_is_answered_in_order(cluster, index, count):
-    with cluster.nodes[index].resp_client(60) as link:
+    with cluster.nodes[index].resp_client(PATIENCE) as link:
         # Beyond its limit the node stops reading, so another thread has to send.
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             sent = pool.submit(link.send, encode("INCR", f"ordered-{count}") * count)
             if count == 10_000:
-                sent.result(60)
+                sent.result(PATIENCE)
             assert [link.reply() for _ in range(count)] == list(range(1, count + 1))
 
 
 def test_unread_replies_take_bounded_memory_and_arrive_whole_and_in_order(cluster):
     node, value = cluster.leader(), bytes(MIB)
-    with node.resp_client(60) as link:
+    with node.resp_client(PATIENCE) as link:
         link.call("SET", "big", value)
         before = resident_bytes(node)
         link.send(b"".join(encode("GET", "big") + encode("ECHO", i) for i in range(400)))
@@ -163,13 +163,13 @@ def test_a_half_closed_client_may_send_more_requests_than_can_wait_at_once(node)
 
 def test_connections_that_are_reset_or_closed_within_a_request_are_released(node):
     for i in range(200):
-        with node.resp_client(20) as link:
+        with node.resp_client() as link:
             link.send(encode("INCR", "cut") * 50 + encode("SET", "k", "v")[: 7 + i % 20])
             link.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
     for i in range(3000):
-        with node.resp_client(20) as link:
+        with node.resp_client() as link:
             link.send(encode("PING")[: i % 15] if i % 3 else b"")
-    poll(lambda: node.metric("asterias_resp_connections") == 0, 20, "no connections")
+    poll(lambda: node.metric("asterias_resp_connections") == 0, SHORT_PATIENCE, "no connections")
 
 
 def test_each_port_closes_on_the_protocol_of_another(node):
@@ -258,7 +258,7 @@ def test_a_peer_that_names_no_cluster_may_only_call(node):
             before = node.metric(BAD_FRAMES)
             answer_to(node.peer, hello(0, number) + frame(kind, 0, b"\2\1"))
             assert node.metric(BAD_FRAMES) > before, (number, kind)
-    with Resp(node.peer, 20) as link:  # a new node joins by such a call
+    with Resp(node.peer) as link:  # a new node joins by such a call
         link.send(hello(0, 0) + frame(CALL, 0, b"\x08nonsense\0"))
         answer = b""
         while b"no call named 'nonsense'" not in answer:
@@ -290,16 +290,16 @@ def peers_of_leader(cluster):
 def test_a_member_gets_through_a_flood_of_connections_to_the_peer_port(cluster, hold):
     leader, follower = cluster.leader(), cluster.followers()[0]
     for _ in range(1000):
-        Resp(leader.peer, 20).close()
+        Resp(leader.peer).close()
     follower.kill()
     hold(leader.peer, 500)  # more than the port admits, so they also take the follower's place
     start_again(cluster, follower)
-    cluster.expect_serving(30)
+    cluster.expect_serving()
 
     def all_follow():
         return all(peer["heard"] and peer["match"] for peer in peers_of_leader(cluster).values())
 
-    poll(all_follow, 30, f"{follower} following")
+    poll(all_follow, SHORT_PATIENCE, f"{follower} following")
 
 
 def test_clients_cannot_take_the_descriptors_of_the_journal_and_of_other_nodes(cluster, hold):
@@ -314,14 +314,14 @@ def test_clients_cannot_take_the_descriptors_of_the_journal_and_of_other_nodes(c
     def log_end():
         return peers_of_leader(cluster).get(number, {"match": -1})["match"]
 
-    with cluster.leader().resp_client(30) as client:
+    with cluster.leader().resp_client() as client:
         before = log_end()
         client.call("SET", "before", "x")
-        poll(lambda: log_end() > before, 20, f"{node} following")
+        poll(lambda: log_end() > before, SHORT_PATIENCE, f"{node} following")
         for i in range(80):
             client.call("SET", f"segment{i}", bytes(MIB))
     other.kill()
     start_again(cluster, other)
     hold.close()
-    poll(lambda: cluster.answers(node), 30, f"{node} accepting connections again")
+    poll(lambda: cluster.answers(node), SHORT_PATIENCE, f"{node} accepting connections again")
     assert node.metric("asterias_journal_bytes_total") > 64 * MIB, "it opened no second segment"

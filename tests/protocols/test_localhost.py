@@ -7,6 +7,7 @@ import dns.query
 import pytest
 from _cluster import DOORS, Cluster
 from _resp import Resp
+from _tap import PATIENCE
 
 # It runs the node in a network without IPv6, until a write succeeds.
 WITHOUT_IPV6 = """
@@ -41,6 +42,8 @@ def test_a_machine_without_ipv6_starts():
     (node,) = cluster.nodes
     cluster.found()
     script = ["bash", "-c", WITHOUT_IPV6, str(node.resp[1]), *node.command()]
-    done = subprocess.run(["unshare", "-rn", *script], capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        ["unshare", "-rn", *script], capture_output=True, text=True, timeout=PATIENCE
+    )
     assert done.returncode == 0 and "[::1]" not in done.stderr, done.stderr
     cluster.__exit__(None)

@@ -4,9 +4,9 @@ from typing import Any
 import etcd3
 import grpc
 from _cluster import Cluster, Node
-from _tap import poll
+from _tap import PATIENCE, poll
 
-from samples.sample import ITEMS, PATIENCE, RedisSample, Sample, patiently
+from samples.sample import ITEMS, RedisSample, Sample, patiently
 
 DAY_MS = 86_400_000
 

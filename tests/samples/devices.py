@@ -6,9 +6,9 @@ import paho.mqtt.client as paho
 import pytest
 from _cluster import Cluster, Node
 from _mqtt import new_name
-from _tap import poll
+from _tap import PATIENCE, poll
 
-from samples.sample import PATIENCE, Sample, patiently
+from samples.sample import Sample, patiently
 
 
 class Client(paho.Client):

@@ -7,11 +7,10 @@ from typing import Any, TypeVar
 import pytest
 import redis
 from _cluster import Cluster, Node
-from _tap import Failure, poll
+from _tap import PATIENCE, Failure, poll
 
 from samples.secured import Secured
 
-PATIENCE = 120
 ITEMS = ("before", "meanwhile", "after")
 Result = TypeVar("Result")
 

@@ -14,6 +14,7 @@ from _cluster import Node, run
 from _http import Http, basic
 from _resp import Resp
 from _secure import Login, SecureCluster
+from _tap import SHORT_PATIENCE
 
 
 class Secrets:
@@ -91,7 +92,7 @@ class Secured(SecureCluster):
         (password,) = re.findall("^password = (.*)", profile, re.M)
         return Login(profile[profile.index("-----BEGIN") :], "admin", password)
 
-    def connect(self, node: Node, timeout: float = 10) -> Resp:
+    def connect(self, node: Node, timeout: float = SHORT_PATIENCE) -> Resp:
         client = self.administrator().connect(node)
         client.socket.settimeout(timeout)
         return client

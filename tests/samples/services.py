@@ -9,9 +9,9 @@ import dns.rcode
 from _cluster import Cluster, Node
 from _consul import Consul
 from _flows import Service
-from _tap import poll
+from _tap import PATIENCE, poll
 
-from samples.sample import ITEMS, PATIENCE, RedisSample, Sample, patiently
+from samples.sample import ITEMS, RedisSample, Sample, patiently
 
 
 class Names(RedisSample):

@@ -6,10 +6,10 @@ import pytest
 from _cli import asterias, told
 from _cluster import Cluster, Node
 from _sql import at
-from _tap import poll
+from _tap import PATIENCE, poll
 
 from samples.coordination import Etcd
-from samples.sample import PATIENCE, Sample, patiently
+from samples.sample import Sample, patiently
 
 
 class Postgres(Sample):

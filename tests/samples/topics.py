@@ -6,10 +6,10 @@ from typing import Any
 import _kafka
 import pytest
 from _cluster import Cluster, Node
-from _tap import poll
+from _tap import PATIENCE, poll
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-from samples.sample import ITEMS, PATIENCE, Sample, patiently
+from samples.sample import ITEMS, Sample, patiently
 
 
 class KafkaSample(Sample):

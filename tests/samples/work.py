@@ -3,9 +3,9 @@ import json
 from typing import Any
 
 from _flows import Service, definition
-from _tap import poll
+from _tap import PATIENCE, poll
 
-from samples.sample import ITEMS, PATIENCE, RedisSample, patiently
+from samples.sample import ITEMS, RedisSample, patiently
 
 
 class Flows(RedisSample):

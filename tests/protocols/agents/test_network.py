@@ -5,7 +5,7 @@ import socket
 import pytest
 from _cluster import run
 from _resp import Error, encode
-from _tap import poll
+from _tap import PATIENCE, poll
 
 QUICK = ("--probe-interval", "100ms")
 
@@ -15,14 +15,14 @@ def names_in(reply):
 
 
 def await_lines(path, lines):
-    poll(lambda: path.exists() and sorted(path.read_text().splitlines()) == lines, 60, lines)
+    poll(lambda: path.exists() and sorted(path.read_text().splitlines()) == lines, PATIENCE, lines)
 
 
 def test_members_die_leave_and_return_without_an_address(agents):
     first, second = agents.start(2, *QUICK, "--tag", "role=web")
     (watcher,) = agents.start(1, *QUICK, "--on-member", "echo $MEMBER_NAME $MEMBER_STATE >>seen")
     first.json("peers", "tag", "role=, disk=ssd,ports=80,443")
-    poll(lambda: watcher.names("disk=ssd,ports,!role") == {"a0"}, 60, "the tags spread")
+    poll(lambda: watcher.names("disk=ssd,ports,!role") == {"a0"}, PATIENCE, "the tags spread")
     assert names_in(watcher.json("peers", "list", "role=web")) == ["a1"]
     assert names_in(watcher.json("peers", "sample", 9)) == ["a0", "a1"]
     second.stop()
@@ -46,22 +46,22 @@ def test_a_key_is_rotated_and_the_old_one_is_refused(agents):
         (agents.folder / "next").rename(agents.key_file)
 
     store(old + new)
-    poll(lambda: uses() == [(3, 0), (3, 3)], 60, "all hold both")
+    poll(lambda: uses() == [(3, 0), (3, 3)], PATIENCE, "all hold both")
     store("damaged")
-    poll(lambda: "the keys stay as they were" in three[0].log(), 60, "a warning")
+    poll(lambda: "the keys stay as they were" in three[0].log(), PATIENCE, "a warning")
     (agents.folder / "both").write_text(new + old)
     agents.add("--key-file", "both", "--join", three[0].address)
     agents.wait_joined()
     assert uses() == [(4, 1), (4, 3)]
     store(new + old)
-    poll(lambda: uses() == [(4, 0), (4, 4)], 60, "all use the new one")
+    poll(lambda: uses() == [(4, 0), (4, 4)], PATIENCE, "all use the new one")
     store(new)
-    poll(lambda: uses() == [(1, 0), (4, 4)], 60, "three have dropped the old one")
+    poll(lambda: uses() == [(1, 0), (4, 4)], PATIENCE, "three have dropped the old one")
     assert [agent.metric("deaths_total") for agent in three] == [0, 0, 0]
 
     (agents.folder / "old").write_text(old)
     for stranger in [agents.add(*k, "--join", three[0].address) for k in (["--key-file=old"], [])]:
-        poll(lambda one=stranger: "with the same key" in one.log(), 60, "a hint")
+        poll(lambda one=stranger: "with the same key" in one.log(), PATIENCE, "a hint")
         assert stranger.names("") == {stranger.name}
     assert "no key of this agent opens it" in three[0].log()
     assert len(three[0].names("")) == 4
@@ -72,7 +72,7 @@ def test_a_recorded_datagram_shows_nothing_and_is_taken_once(agents):
     place = ("127.0.0.1", int(target.address.split(":")[1]))
     with socket.socket(type=socket.SOCK_DGRAM) as tap:
         tap.bind(("127.0.0.1", 0))
-        tap.settimeout(60)
+        tap.settimeout(PATIENCE)
         join = f"127.0.0.1:{tap.getsockname()[1]}"
         agents.add("--key-file", agents.key_file, "--tag", "role=treasury", "--join", join)
         greeting = tap.recv(2000)
@@ -81,13 +81,21 @@ def test_a_recorded_datagram_shows_nothing_and_is_taken_once(agents):
         bad += [greeting[:i] + bytes([b ^ 1]) + greeting[i + 1 :] for i, b in enumerate(greeting)]
         for datagram in bad:
             tap.sendto(datagram, place)
-        poll(lambda: target.metric("refused_datagrams_total") == len(bad), 60, "all are refused")
+        poll(
+            lambda: target.metric("refused_datagrams_total") == len(bad),
+            PATIENCE,
+            "all are refused",
+        )
         assert target.names("") == {"a0"}
         tap.sendto(greeting, place)
         tap.sendto(greeting, place)
-        poll(lambda: target.metric("refused_datagrams_total") == len(bad) + 1, 60, "one is refused")
+        poll(
+            lambda: target.metric("refused_datagrams_total") == len(bad) + 1,
+            PATIENCE,
+            "one is refused",
+        )
         assert target.names("role=treasury") == {"a1"}
-    with socket.create_connection(place, 60) as foreign:
+    with socket.create_connection(place, PATIENCE) as foreign:
         foreign.sendall(b"GET / HTTP/1.1\r\n\r\n")
         assert foreign.recv(1) == b""
 
@@ -114,8 +122,10 @@ def test_searches_and_totals_see_the_attributes_of_all_sites(agents):
     assert first.run("peers", "find", "jobs>9").returncode == 4
     assert first.json("peers", "sum", "jobs")["sum"] == pytest.approx(15, rel=0.01)
     assert first.run("peers", "max", "jobs").stdout == "5\n"
-    poll(lambda: names_in(first.ask("find.index", "jobs>=2")) == wanted, 60, "the index")
-    poll(lambda: first.names("super-peer") == {"a0", "a1", "a3", "a4"}, 60, "the oldest serve")
+    poll(lambda: names_in(first.ask("find.index", "jobs>=2")) == wanted, PATIENCE, "the index")
+    poll(
+        lambda: first.names("super-peer") == {"a0", "a1", "a3", "a4"}, PATIENCE, "the oldest serve"
+    )
 
 
 def test_the_socket_is_private_and_answers_a_pipeline_in_order(agents):

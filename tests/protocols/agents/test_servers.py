@@ -10,7 +10,7 @@ from _cluster import free_ports, run
 from _names import await_records, instances, records, register
 from _resp import Error
 from _secure import SecureCluster, text_of
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.cluster(nodes=1)
 
@@ -20,7 +20,7 @@ def waiting(agent):
 
 
 def await_trouble(agent, name, text):
-    poll(lambda: text in waiting(agent).get(name, {}).get("trouble", ""), 60, text)
+    poll(lambda: text in waiting(agent).get(name, {}).get("trouble", ""), PATIENCE, text)
 
 
 def pairs(reply):
@@ -45,13 +45,17 @@ def test_the_agent_that_reaches_servers_reports_its_site(node, agents):
     def count(name, where):
         return len(instances(node, "NAME", name, "WHERE", where))
 
-    poll(lambda: count("agents/west", "role=web,state=alive,neighbours") == 4, 60, "all are there")
+    poll(
+        lambda: count("agents/west", "role=web,state=alive,neighbours") == 4,
+        PATIENCE,
+        "all are there",
+    )
     first.kill()
     second.stop()
-    poll(lambda: count("agents/west/dead", "name=a0") == 1, 60, "one is dead")
-    poll(lambda: count("agents/west", "role") == 2, 60, "two are left")
+    poll(lambda: count("agents/west/dead", "name=a0") == 1, PATIENCE, "one is dead")
+    poll(lambda: count("agents/west", "role") == 2, PATIENCE, "two are left")
     first.start()
-    poll(lambda: count("agents/west/dead", "role") == 0, 60, "none is dead")
+    poll(lambda: count("agents/west/dead", "role") == 0, PATIENCE, "none is dead")
 
 
 def test_dns_answers_after_a_restart_without_servers_and_catches_up(node, agents):
@@ -93,7 +97,11 @@ def test_the_spool_outlives_servers_and_agent_with_a_login_and_tls(agents):
         for left in range(50, -1, -10):
             agent.kill()
             agent.start()
-            poll(lambda n=left: all(e["waiting"] <= n for e in waiting(agent).values()), 60, left)
+            poll(
+                lambda n=left: all(e["waiting"] <= n for e in waiting(agent).values()),
+                PATIENCE,
+                left,
+            )
         with cluster.login.connect(node) as client:
             assert bodies(client, "jobs") == values(client, "log") == sent
 
@@ -130,14 +138,14 @@ def test_a_lost_reply_doubles_nothing_although_the_topic_grows(node, agents):
         (agent,) = agents.start(1, "--node", text_of(relay.server_address))
         agent.ask("QUEUE.PUT", "jobs", "one")
         agent.ask("TOPIC.APPEND", "log", "one", "KEY", "k")
-        poll(lambda: bodies(client, "jobs"), 60, "the message arrives")
-        poll(lambda: values(client, "log"), 60, "the record arrives")
+        poll(lambda: bodies(client, "jobs"), PATIENCE, "the message arrives")
+        poll(lambda: values(client, "log"), PATIENCE, "the record arrives")
         assert len(waiting(agent)) == 2
         agent.kill()
         client.call("TOPIC.ALTER", "log", "PARTITIONS", 7)
         relay.swallows = False
         agent.start()
-        poll(lambda: not waiting(agent), 60, "the spool is empty")
+        poll(lambda: not waiting(agent), PATIENCE, "the spool is empty")
         assert (bodies(client, "jobs"), values(client, "log")) == ([], ["one"])
 
 
@@ -154,12 +162,12 @@ def test_a_refused_or_damaged_message_holds_up_only_its_own_queue(node, agents):
     damaged.write_bytes(damaged.read_bytes()[:-1] + b"x")
     with node.resp_client() as client:
         agent.ask("QUEUE.PUT", "other", "x")
-        poll(lambda: bodies(client, "other"), 60, "the other queue is served")
+        poll(lambda: bodies(client, "other"), PATIENCE, "the other queue is served")
         await_trouble(agent, "late", "FULL")
         client.call("QUEUE.CREATE", "late", "MAXLEN", 9)
         await_trouble(agent, "late", "damaged")
         agent.json("peers", "skip", waiting(agent)["late"]["next"])
-        poll(lambda: not waiting(agent), 60, "the spool is empty")
+        poll(lambda: not waiting(agent), PATIENCE, "the spool is empty")
         assert bodies(client, "late") == ["first", "a", "c"]
 
 
@@ -178,5 +186,5 @@ def test_a_refusal_whose_reply_was_lost_ends_with_its_cause(
         relay.swallows = False
         await_trouble(agent, "log", trouble)
         client.call("TOPIC.ALTER", "log", "SET", setting, lax)
-        poll(lambda: not waiting(agent), 30, "the spool is empty")
+        poll(lambda: not waiting(agent), PATIENCE, "the spool is empty")
         assert values(client, "log") == [2000 * "x"]

@@ -8,7 +8,7 @@ import struct
 
 import pytest
 from _cluster import HOST, run
-from _tap import poll
+from _tap import PATIENCE, poll
 
 PIECE = 512 * 1024
 USAGE, MISSING, REFUSED = 2, 4, 5
@@ -26,7 +26,7 @@ def begin_fetch(agent, file_id, path, rate=0, wait_ms=0):
 
 
 def wait_for(agent, path, condition):
-    poll(lambda: condition(agent.ask("shares", str(path))), 120, f"the state of {path}")
+    poll(lambda: condition(agent.ask("shares", str(path))), PATIENCE, f"the state of {path}")
     return agent.ask("shares", str(path))
 
 
@@ -55,7 +55,7 @@ def test_a_value_outlives_the_agents_that_took_it(agents):
     first = agents.start(4)
     first[0].json("peers", "put", "k", "v")
     (late,) = agents.start(1)
-    poll(lambda: late.metric("dht_keys") == 1, 120, "the new agent has a copy")
+    poll(lambda: late.metric("dht_keys") == 1, PATIENCE, "the new agent has a copy")
     for agent in first:
         agent.kill()
     assert late.json("peers", "get", "k")["value"] == "v"
@@ -66,7 +66,7 @@ def test_a_deletion_that_reaches_no_holder_counts_once_they_meet(agents):
     holder.json("peers", "put", "k", "v")
     apart.json("peers", "put", "k", "", "--ttl", 0)
     apart.ask("put", "brief", "v", 1)
-    poll(lambda: apart.metric("dht_keys") < 2, 60, "expired values are dropped")
+    poll(lambda: apart.metric("dht_keys") < 2, PATIENCE, "expired values are dropped")
     agents.add("--join", holder.address, "--join", apart.address)
     agents.wait_joined()
     refused(holder.run("peers", "get", "k"), MISSING, "has no value")

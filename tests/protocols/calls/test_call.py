@@ -8,6 +8,7 @@ from _calls import service
 from _cli import CHECK_FAILED, DONE, FAILED, REFUSED, UNREACHABLE, USAGE, asterias, finished, told
 from _cluster import HOST, free_ports, run
 from _locks import surely
+from _tap import PATIENCE
 
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 
@@ -37,7 +38,7 @@ def test_exit_codes_tell_what_has_happened(node):
 
     def answer(seen):
         if seen.target == "/slow":
-            release.wait(60)
+            release.wait(PATIENCE)
         denial = json.dumps({"code": "NOAUTH"}).encode()
         return (401, {"Asterias-Error": "TRYAGAIN"}, denial) if seen.target == "/deny" else None
 

@@ -9,9 +9,7 @@ from _cli import CHECK_FAILED, USAGE, asterias, told
 from _cluster import fetch
 from _locks import fields, surely
 from _resp import Error
-from _tap import poll
-
-PATIENCE = 60
+from _tap import PATIENCE, poll
 
 
 def deliver(node, name, **rule):

@@ -3,7 +3,7 @@ import pytest
 from _calls import service
 from _cli import CHECK_FAILED, UNREACHABLE, USAGE, asterias, finished, told
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, poll
 
 FILE = """\ufeff[route.shop]\r
 service = "shop/web"\r
@@ -135,7 +135,9 @@ def test_a_policy_changes_member_by_member(node):
 
 def test_breaker_and_drain_stop_calls_and_stats_show_it(node):
     def ends_with(code):
-        poll(lambda: finished(node, "call", "web").returncode == code, 30, f"exit code {code}")
+        poll(
+            lambda: finished(node, "call", "web").returncode == code, PATIENCE, f"exit code {code}"
+        )
 
     with service(node, "web"):
         asterias(node, "service", "breaker", "web", "OPEN")

@@ -12,7 +12,7 @@ import pytest
 from _background import Child
 from _cli import CHECK_FAILED, USAGE, asterias, finished, line_of, told
 from _locks import fields, surely
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 # It notes its process ID, and then waits for a file.
 GATED = 'echo $$ >> started; until [ -e go ]; do sleep 0.02; done; echo "done"'
@@ -40,7 +40,7 @@ def instances(node, name):
 
 
 def direct(process, body=None, **headers):
-    with contextlib.closing(http.client.HTTPConnection(*process.address, timeout=60)) as link:
+    with contextlib.closing(http.client.HTTPConnection(*process.address, timeout=PATIENCE)) as link:
         named = {name.replace("_", "-"): value for name, value in headers.items()}
         link.request("POST", "/", body, named)
         response = link.getresponse()
@@ -99,10 +99,14 @@ def test_concurrency_is_bounded_and_a_late_program_is_killed_with_its_children(n
     words = ["--concurrency", 2, "--", "sh", "-c", script]
     with running(node, "gate", *words, cwd=tmp_path) as process:
         assert direct(process, Idempotency_Key="a", Asterias_Timeout="700")[0] == 504
-        poll(lambda: has_ended(int((tmp_path / "child").read_text())), 30, "the end of the child")
+        poll(
+            lambda: has_ended(int((tmp_path / "child").read_text())),
+            SHORT_PATIENCE,
+            "the end of the child",
+        )
         with concurrent.futures.ThreadPoolExecutor() as pool:
             calls = [pool.submit(direct, process) for _ in range(3)]
-            poll(lambda: len(started(tmp_path)) == 2, 30, "two programs")
+            poll(lambda: len(started(tmp_path)) == 2, SHORT_PATIENCE, "two programs")
             assert direct(process, Asterias_Timeout="100")[0] == 503
             assert len(started(tmp_path)) == 2
             (tmp_path / "go").touch()
@@ -114,12 +118,12 @@ def test_ctrl_c_deregisters_and_finishes_and_a_second_one_kills(node, tmp_path, 
     with running(node, "end", "--ttl", 600, "--", "sh", "-c", GATED, cwd=tmp_path) as process:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             call = pool.submit(direct, process)
-            poll(lambda: started(tmp_path), 30, "the program")
+            poll(lambda: started(tmp_path), SHORT_PATIENCE, "the program")
             os.killpg(process.pid, signal.SIGINT)  # as a terminal does
-            poll(lambda: instances(node, "end") == 0, 30, "the removal")
+            poll(lambda: instances(node, "end") == 0, SHORT_PATIENCE, "the removal")
             os.killpg(process.pid, signal.SIGINT) if twice else (tmp_path / "go").touch()
             assert call.result()[0] == (504 if twice else 200)
-        assert process.wait(30) == (128 + signal.SIGINT if twice else 0)
+        assert process.wait(SHORT_PATIENCE) == (128 + signal.SIGINT if twice else 0)
         assert has_ended(started(tmp_path)[0])
 
 
@@ -127,7 +131,7 @@ def test_a_lost_lease_is_registered_again_and_a_dead_process_leaves(node):
     with running(node, "lease", "--ttl", 0.5, "--", "true") as process:
         assert surely(node, "SERVICE.DEREGISTER", "lease", process.first["id"]) == 1
         assert json.loads(process.stderr.readline())["event"] == "registered"
-    poll(lambda: instances(node, "lease") == 0, 30, "the end of the lease")
+    poll(lambda: instances(node, "lease") == 0, SHORT_PATIENCE, "the end of the lease")
 
 
 @pytest.mark.parametrize(

@@ -7,21 +7,10 @@ import subprocess
 import pytest
 from _cli import asterias
 from _cluster import HOST, free_ports
-from _etcd import (
-    ALL_KEYS,
-    NO_PROXY,
-    PATIENCE,
-    WITH_PORT,
-    Refused,
-    Routes,
-    b64,
-    etcdctl,
-    prefix,
-    serving,
-)
+from _etcd import ALL_KEYS, NO_PROXY, WITH_PORT, Refused, Routes, b64, etcdctl, prefix, serving
 from _released import FOLDER, Released
 from _secure import SecureCluster
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import ROOT_PASSWORD, add_user, admit_by_certificate, close, order, password_of
 
 # isort: split

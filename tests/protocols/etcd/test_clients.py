@@ -5,8 +5,8 @@ import signal
 
 import pytest
 from _cluster import fetch
-from _etcd import NO_PROXY, PATIENCE, WITH_PORT, Running, etcdctl, etcdctl_command, serving
-from _tap import poll
+from _etcd import NO_PROXY, WITH_PORT, Running, etcdctl, etcdctl_command, serving
+from _tap import PATIENCE, poll
 
 # isort: split
 import etcd3

@@ -6,9 +6,9 @@ import pytest
 from _cli import asterias
 from _clock import WallClock
 from _cluster import kill_together, run
-from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, Routes, b64, serving
+from _etcd import ALL_KEYS, WITH_PORT, Refused, Routes, b64, serving
 from _locks import lease
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.cluster(nodes=1, **WITH_PORT)
 

@@ -8,8 +8,8 @@ import urllib.request
 import pytest
 from _background import Child
 from _cluster import ASTERIAS, run
-from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Routes, b64, etcdctl, real_etcd, serving
-from _tap import poll
+from _etcd import ALL_KEYS, WITH_PORT, Routes, b64, etcdctl, real_etcd, serving
+from _tap import PATIENCE, poll
 from _tls import certificates
 from _users import add_user, close, password_of
 

@@ -4,7 +4,8 @@ from collections.abc import Callable, Iterator
 import grpc
 import pytest
 from _cluster import Node
-from _etcd import NO_PROXY, PATIENCE, WITH_PORT, Routes, b64, plain, prefix, serving
+from _etcd import NO_PROXY, WITH_PORT, Routes, b64, plain, prefix, serving
+from _tap import PATIENCE
 from etcd3 import etcdrpc
 
 KEYS = [f"k{number:03}" for number in range(34)]

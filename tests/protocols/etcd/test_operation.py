@@ -5,8 +5,8 @@ import json
 
 import pytest
 from _cluster import fetch
-from _etcd import NO_PROXY, PATIENCE, WITH_PORT, Refused, Routes, b64, plain, prefix, serving
-from _tap import poll
+from _etcd import NO_PROXY, WITH_PORT, Refused, Routes, b64, plain, prefix, serving
+from _tap import PATIENCE, poll
 from _users import ROOT_PASSWORD, order
 
 # isort: split

@@ -4,7 +4,6 @@ import json
 
 import pytest
 from _etcd import (
-    PATIENCE,
     WITH_PORT,
     Refused,
     Routes,
@@ -18,7 +17,7 @@ from _etcd import (
     real_etcd,
     serving,
 )
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.cluster(nodes=1, **WITH_PORT)]
 

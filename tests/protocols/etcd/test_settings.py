@@ -1,8 +1,8 @@
 """The settings that etcd has too, and a deletion of more keys than one step writes."""
 import grpc
 import pytest
-from _etcd import NO_PROXY, PATIENCE, WITH_PORT, Refused, b64, plain, prefix, serving
-from _tap import poll
+from _etcd import NO_PROXY, WITH_PORT, Refused, b64, plain, prefix, serving
+from _tap import PATIENCE, poll
 from etcd3 import etcdrpc
 
 OPERATIONS = 14_000

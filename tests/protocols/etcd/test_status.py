@@ -4,8 +4,8 @@ import json
 import pytest
 from _cli import asterias
 from _cluster import run
-from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, b64, serving
-from _tap import poll
+from _etcd import ALL_KEYS, WITH_PORT, b64, serving
+from _tap import PATIENCE, poll
 
 
 @pytest.mark.cluster(nodes=2, **WITH_PORT)

@@ -4,8 +4,8 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, Routes, b64, plain, prefix, serving
-from _tap import poll
+from _etcd import ALL_KEYS, WITH_PORT, Refused, Routes, b64, plain, prefix, serving
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.cluster(nodes=1, **WITH_PORT)
 

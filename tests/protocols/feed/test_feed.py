@@ -10,7 +10,7 @@ from _background import Child
 from _cluster import ASTERIAS, run
 from _feed import keep_history, page, read
 from _resp import Error, encode
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 
 def brief(events):
@@ -24,7 +24,7 @@ class Stream:
         self.socket = socket.socket()
         if buffer:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
-        self.socket.settimeout(30)
+        self.socket.settimeout(SHORT_PATIENCE)
         self.socket.connect(node.http)
         head = f"GET /v1/feed?{query} HTTP/1.0\r\nAccept: text/event-stream\r\n{headers}\r\n"
         self.socket.sendall(head.encode())
@@ -102,7 +102,12 @@ def test_a_stream_misses_nothing_when_the_leader_is_killed(cluster):
                 if i == 150:
                     leader.kill()
                 increment = ("ASTERIAS.REQUEST", "counter", i, "INCR", "n")
-                poll(lambda: client.call(*increment), 30, "the increment is done", ignoring=Error)
+                poll(
+                    lambda: client.call(*increment),
+                    PATIENCE,
+                    "the increment is done",
+                    ignoring=Error,
+                )
 
     writer = threading.Thread(target=count)
     writer.start()

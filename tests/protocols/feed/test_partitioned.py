@@ -4,7 +4,7 @@ import concurrent.futures
 import pytest
 from _background import beside
 from _feed import keep_history, page, read
-from _tap import poll
+from _tap import PATIENCE, poll
 
 # A starved machine must not pass for an error of the move.
 PATIENT = ["--command-timeout", "60s"]
@@ -25,7 +25,7 @@ def test_a_cursor_passes_over_splits_and_merges_and_keeps_the_order_of_each_key(
 
     def write_and_follow(stop):
         events, cursor, rounds, is_last = [], start, 0, False
-        with writer.resp_client(120) as client:
+        with writer.resp_client(PATIENCE) as client:
             while not is_last:
                 is_last = stop.is_set()
                 rounds += 1
@@ -63,10 +63,14 @@ def test_a_command_that_waits_over_a_split_or_merge_is_woken(cluster, node):
         with node.resp_client(360) as waiting:
             return waiting.call("BLPOP", key, 300)
 
-    with node.resp_client(120) as client, concurrent.futures.ThreadPoolExecutor(4) as pool:
+    with node.resp_client(PATIENCE) as client, concurrent.futures.ThreadPoolExecutor(4) as pool:
         for wanted in (3, 3, 1):
             popped = [pool.submit(pop, key) for key in KEYS[:4]]
-            poll(lambda: b"blocked_clients:4" in client.call("INFO", "clients"), 60, "four waits")
+            poll(
+                lambda: b"blocked_clients:4" in client.call("INFO", "clients"),
+                PATIENCE,
+                "four waits",
+            )
             cluster.divide(wanted)
             for key, result in zip(KEYS, popped):
                 client.call("RPUSH", key, wanted)
@@ -74,7 +78,7 @@ def test_a_command_that_waits_over_a_split_or_merge_is_woken(cluster, node):
 
 
 def test_caches_and_subscribers_hear_of_writes_to_every_partition(cluster, node):
-    with node.resp_client(120) as client, node.resp_client(120) as listener:
+    with node.resp_client(PATIENCE) as client, node.resp_client(PATIENCE) as listener:
         client.call("CONFIG", "SET", "notify-keyspace-events", "E$")
         client.call("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", listener.call("CLIENT", "ID"))
         for channel in ("__redis__:invalidate", "__keyevent@0__:set", "end"):
@@ -90,4 +94,4 @@ def test_caches_and_subscribers_hear_of_writes_to_every_partition(cluster, node)
                 heard[message[1]].update(key.decode() for key in keys)
             return all(keys == set(KEYS) for keys in heard.values())
 
-        poll(has_heard_all, 60, "an invalidation and a notification of each key")
+        poll(has_heard_all, PATIENCE, "an invalidation and a notification of each key")

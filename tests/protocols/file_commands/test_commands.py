@@ -10,7 +10,7 @@ import pytest
 from _cluster import ASTERIAS, run
 from _locks import fields, surely
 from _resp import Error
-from _tap import poll
+from _tap import LONG_PATIENCE, PATIENCE, poll
 from _topics import create, is_error
 from _users import add_user, close, logged_in
 
@@ -33,7 +33,7 @@ def cli(node, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
     def call(*words, code=0, **keywords):
-        told = run(*words, "--node", address_of(node), timeout=300, code=code, **keywords)
+        told = run(*words, "--node", address_of(node), timeout=LONG_PATIENCE, code=code, **keywords)
         return told.stderr if code else told.stdout
 
     return call
@@ -56,7 +56,7 @@ def begin_put(nodes, path, data):
         counts = [len(surely(nodes[-1], "FILE.PARTS", path, upload)) for upload in uploads]
         return len(data) // PART in counts
 
-    poll(has_all, 120, "the first parts")
+    poll(has_all, PATIENCE, "the first parts")
     return put
 
 
@@ -125,7 +125,7 @@ def test_two_puts_in_one_upload_never_mix_their_bytes(node, cli):
     with begin_put([node], "rivals/a", DATA[: 2 * PART]) as first:
         with begin_put([node], "rivals/a", DATA[:PART] + bytes(2 * PART)) as second:
             first.stdin.close()
-            assert first.wait(120) == 5
+            assert first.wait(PATIENCE) == 5
             assert paths_in(node, "rivals") == []
         assert second.returncode == 0
     assert surely(node, "FILE.GET", "rivals/a") == DATA[:PART] + bytes(2 * PART)

@@ -4,7 +4,7 @@ from _background import beside
 from _cli import asterias
 from _flows import ended, start
 from _locks import surely
-from _tap import poll
+from _tap import PATIENCE, poll
 
 STEPS = 4 * [{"transaction": [["INCR", "n:${run.id}"]]}, {"sleep": "20ms"}]
 
@@ -23,7 +23,7 @@ def test_a_backup_of_running_flows_neither_loses_nor_repeats_a_step(
             ended(node, "f", started[-10])
 
     with beside(keep_starting):
-        poll(lambda: len(started) > 10, 30, "the first runs")
+        poll(lambda: len(started) > 10, PATIENCE, "the first runs")
         asterias(node, "backup", tmp_path / "backups")
     other = start_cluster(nodes=1).nodes[0]
     asterias(other, "restore", tmp_path / "backups")

@@ -6,7 +6,7 @@ from _cluster import kill_together, run
 from _flows import Service, ended, shown, start, states
 from _http import Http
 from _locks import code_of, surely
-from _tap import poll
+from _tap import PATIENCE, poll
 
 EVERY_BYTE = bytes(range(256))
 
@@ -79,7 +79,7 @@ def test_a_call_that_was_under_way_when_all_nodes_died_is_sent_again(cluster, se
     service.register(node, "pay")
     service.held.add("/pay")
     start(node, "f", call("pay", "/pay", "/refund", timeout="1h"))
-    poll(service.paths, 60, "the call")
+    poll(service.paths, PATIENCE, "the call")
     kill_together(cluster.nodes)
     service.release.set()
     cluster.revive(*cluster.nodes)
@@ -91,7 +91,7 @@ def test_a_queued_call_waits_for_its_service(node, service):
     words = ["FLOW.CALL", "later", "put", "/a?b=c", "BODY", EVERY_BYTE, "HEADER", "X-A", "secret"]
     assert surely(node, *words, "ID", "r") == surely(node, *words[:6], "ID", "r") == b"r"
     assert code_of(surely(node, *words[:4], "ID", "r")) == "EXISTS"
-    poll(lambda: shown(node, "later")["steps"][0]["error"], 30, "it says why it waits")
+    poll(lambda: shown(node, "later")["steps"][0]["error"], PATIENCE, "it says why it waits")
     assert surely(node, "FLOW.RESULT", "later", "r") is None
     assert "secret" not in json.dumps(shown(node, "later"))
     service.statuses["/a?b=c"] = [404]

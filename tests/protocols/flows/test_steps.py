@@ -7,7 +7,7 @@ from _flows import definition, ended, shown, start, states
 from _http import Http
 from _locks import code_of, fields, surely
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, logged_in, order
 
 COUNT = {"transaction": [["INCR", "${run.name}"]]}
@@ -112,7 +112,7 @@ def test_signals_are_kept_or_come_too_late(node):
     assert code_of(surely(node, "FLOW.DELETE", "early", "r")) == "CONFLICT"
     with node.resp_client() as waiter:
         waiter.send(b"FLOW.WAIT early r 0\r\n")
-        poll(lambda: node.metric("asterias_resp_blocked_clients"), 30, "it waits")
+        poll(lambda: node.metric("asterias_resp_blocked_clients"), PATIENCE, "it waits")
         surely(node, "FLOW.SIGNAL", "early", "r", "go")
         assert json.loads(waiter.reply())["state"] == "completed"
     assert surely(node, "GET", "noted") == b"ann"
@@ -128,7 +128,7 @@ def test_a_stuck_compensation_is_reported_until_an_operator_acts(node):
     for run in ("one", "two"):
         start(node, "stuck", UNDONE, guarded, REFUSED, run=run)
         assert states(ended(node, "stuck", run)) == ["done", "done/stuck", "failed"]
-    poll(lambda: node.metric("asterias_flow_stuck_runs") == 2, 30, "the metric")
+    poll(lambda: node.metric("asterias_flow_stuck_runs") == 2, PATIENCE, "the metric")
     assert b"wait for an operator: stuck two, stuck one" in Http(node).ask("GET", "/v1/why").body
     assert surely(node, "FLOW.SKIP", "stuck", "one", "STEP", "s1") == 1
     assert states(ended(node, "stuck", "one")) == ["done/done", "done/skipped", "failed"]
@@ -145,7 +145,7 @@ def test_runs_outlive_all_nodes_a_flush_and_a_restore(cluster, start_cluster, tm
         start(node, "n", *steps, run=str(n))
     cluster.restart(*cluster.nodes)
     for n in range(50):
-        poll(lambda n=n: states(shown(node, "n", n))[2] == "waiting", 60, "its first steps")
+        poll(lambda n=n: states(shown(node, "n", n))[2] == "waiting", PATIENCE, "its first steps")
     for n in range(1, 50):
         surely(node, "FLOW.SIGNAL", "n", n, "go")
     assert {ended(node, "n", n)["state"] for n in range(1, 50)} == {"completed"}
@@ -170,9 +170,11 @@ def test_at_the_quota_starts_are_refused_and_runs_go_on_and_are_removed(cluster)
     assert surely(node, "FLOW.START", "f", text, "ID", "r") == b"r"
     cluster.keyspace("set", "@flows", "--bytes-max", "20KiB")
     filler = ["FLOW.START", "g", text, "INPUT", json.dumps(4000 * "x")]
-    poll(lambda: code_of(surely(node, *filler)) == "OOM", 60, "the quota")
+    poll(lambda: code_of(surely(node, *filler)) == "OOM", PATIENCE, "the quota")
     assert surely(node, "FLOW.SIGNAL", "f", "r", "go") == 1
-    poll(lambda: code_of(surely(node, "FLOW.SHOW", "f", "r")) == "NOTFOUND", 60, "its removal")
+    poll(
+        lambda: code_of(surely(node, "FLOW.SHOW", "f", "r")) == "NOTFOUND", PATIENCE, "its removal"
+    )
     assert surely(node, "GET", "f") == b"1"
 
 

@@ -9,7 +9,7 @@ from _cli import DONE, REFUSED, USAGE, assert_ended
 from _cluster import Cluster, run
 from _http import Http, basic, raw
 from _resp import refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import Sealed
 from _users import configure_users, write_users
 
@@ -197,7 +197,7 @@ def test_sighup_changes_rights_and_plain_http_does_not_bypass_tls_client_ca(star
     node, files = secured.node, secured.files
     write_users(secured.file, USERS, f'tls-client-ca = "{files}/ca.crt"')
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: "SIGHUP: 2 users" in node.log(), 20, "the reload")
+    poll(lambda: "SIGHUP: 2 users" in node.log(), PATIENCE, "the reload")
     Http(node, authorization=BOB).command("PING").refused(403, "needs TLS")
     secured.tls.load_cert_chain(f"{files}/client.crt", f"{files}/client.key")
     assert Http(node, secured.tls, authorization=BOB).call("SET", "mine", "changed") == "OK"

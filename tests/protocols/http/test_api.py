@@ -12,7 +12,7 @@ from _cluster import fetch
 from _drawn import Draw, names
 from _http import Http, as_json, raw
 from _replies import Client
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 pytestmark = pytest.mark.together
 
@@ -145,7 +145,9 @@ def test_every_command_answers_alike_over_both_ports_or_needs_a_connection(clust
     succeeded = 0
     # A node loads its copy of the services at the first use, and calls the copy stale until then.
     api.call("SERVICE.REGISTER", "other", "a", "127.0.0.1", "1", "TTL", "600000")
-    poll(lambda: api.call("SERVICE.FIND", "NAME", "other")["stale"] == 0, 30, "a current copy")
+    poll(
+        lambda: api.call("SERVICE.FIND", "NAME", "other")["stale"] == 0, PATIENCE, "a current copy"
+    )
     with Client(node.resp, 3) as redis:
         for name, row in rows.items():
             words = [*name.upper().split("|"), *arguments_of(row.get("arguments", []))]
@@ -338,7 +340,11 @@ def test_blpop_waits_for_an_element_only_while_its_client_is_connected(node):
     waiter, api = Http(node), Http(node)
 
     def blocked(count):
-        poll(lambda: node.metric("asterias_resp_blocked_clients") == count, 20, f"{count} blocked")
+        poll(
+            lambda: node.metric("asterias_resp_blocked_clients") == count,
+            SHORT_PATIENCE,
+            f"{count} blocked",
+        )
 
     waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
     blocked(1)
@@ -361,7 +367,9 @@ def test_the_asked_node_and_the_leader_log_a_sampled_traceparent(cluster):
     for trace, flags in (("a" * 32, "00"), ("B" * 32, "01"), ("c" * 32, "01")):
         Http(gateway).call("SET", "traced", 1, traceparent=f"00-{trace}-{'1' * 16}-{flags}")
     spans = [
-        poll(lambda: re.findall(r"trace (\w{32}-\w{16})", node.log()), 20, f"a span of {node}")
+        poll(
+            lambda: re.findall(r"trace (\w{32}-\w{16})", node.log()), PATIENCE, f"a span of {node}"
+        )
         for node in (gateway, leader)
     ]
     assert spans[0] == spans[1]
@@ -383,7 +391,7 @@ def test_a_stopping_node_answers_waiting_requests_and_a_minority_answers_503(sta
     viewer.send("GET", "/v1/events")
     stream = viewer.link.getresponse()
     waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
-    poll(lambda: node.metric("asterias_resp_blocked_clients"), 20, "a blocked client")
+    poll(lambda: node.metric("asterias_resp_blocked_clients"), SHORT_PATIENCE, "a blocked client")
     assert node.terminate() == 0
     assert waiter.answer().ok()["result"] == None
     assert stream.read().startswith(b"retry:")

@@ -9,12 +9,11 @@ import _mqtt
 import pytest
 from _cluster import Cluster
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, http_as, logged_in, operate, order, password_of
 
 pytestmark = pytest.mark.together
 
-PATIENCE = 60
 SILENT = ("s3", "etcd", "sql", "proxy", "consul", "management")
 
 

@@ -4,8 +4,8 @@ import contextlib
 import confluent_kafka
 import kafka
 import pytest
-from _kafka import PATIENCE, Wire, kcat, new_name, read_all, servers, serving_topics
-from _tap import poll
+from _kafka import Wire, kcat, new_name, read_all, servers, serving_topics
+from _tap import PATIENCE, poll
 from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
 from kafka.protocol.admin import DeleteTopicsRequest
 

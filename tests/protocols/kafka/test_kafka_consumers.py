@@ -3,8 +3,8 @@ import contextlib
 
 import confluent_kafka
 import pytest
-from _kafka import PATIENCE, Wire, new_name, servers, serving_topics
-from _tap import poll
+from _kafka import Wire, new_name, servers, serving_topics
+from _tap import PATIENCE, poll
 from _users import close, logged_in, password_of
 
 UNKNOWN_MEMBER, TOPIC_DENIED, GROUP_DENIED, INVALID_CONFIG, INVALID_REQUEST = 25, 29, 30, 40, 42

@@ -5,8 +5,8 @@ import struct
 import confluent_kafka
 import kafka
 import pytest
-from _kafka import PATIENCE, Wire, batch, kcat, new_name, servers, serving_topics
-from _tap import poll
+from _kafka import Wire, batch, kcat, new_name, servers, serving_topics
+from _tap import PATIENCE, poll
 from _users import close, logged_in, password_of
 from kafka.protocol import admin, commit, group
 

@@ -21,10 +21,10 @@ from _cli import (
     told,
 )
 from _cluster import run
-from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers
+from _kafka import Wire, batch, new_name, read_all, servers
 from _relay import Relay
 from _resp import refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import certificates
 from _users import ROOT_PASSWORD, close, configure_users
 from kafka.protocol import commit

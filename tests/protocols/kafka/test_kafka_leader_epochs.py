@@ -1,7 +1,7 @@
 """A committed offset keeps the leader epoch that the client sent with it, unless that epoch is
 higher than that of the partition, which would stop the client."""
-from _kafka import PATIENCE, Wire, serving_topics
-from _tap import poll
+from _kafka import Wire, serving_topics
+from _tap import PATIENCE, poll
 
 
 def test_offset_fetch_returns_the_committed_leader_epoch():

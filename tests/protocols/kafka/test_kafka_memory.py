@@ -4,8 +4,8 @@ import struct
 
 import pytest
 from _idle import allow_descriptors
-from _kafka import PATIENCE, Wire, framed, serving_topics
-from _tap import poll
+from _kafka import Wire, framed, serving_topics
+from _tap import PATIENCE, poll
 from kafka.protocol import admin, group
 
 

@@ -3,9 +3,9 @@ import struct
 
 import pytest
 from _cluster import fetch
-from _kafka import PATIENCE, Wire, batch, kcat, new_name, serving_topics, text
+from _kafka import Wire, batch, kcat, new_name, serving_topics, text
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import close, logged_in, password_of
 
 OFFSETS = "__consumer_offsets"
@@ -164,7 +164,11 @@ def test_the_internal_topic_cannot_be_changed(nodes, wire):
 
 def test_why_reports_an_ordinary_topic_with_the_name_of_an_internal_one(nodes, wire):
     wire.create(name="__transaction_state")
-    poll(lambda: "topic-name-reserved" in fetch(nodes[0].http, "/v1/why", 30), PATIENCE, "why")
+    poll(
+        lambda: "topic-name-reserved" in fetch(nodes[0].http, "/v1/why"),
+        PATIENCE,
+        "why",
+    )
     wire.call("DeleteTopics", 3, names=["__transaction_state"], timeout_ms=30_000)
 
 

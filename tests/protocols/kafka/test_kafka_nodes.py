@@ -7,8 +7,8 @@ import confluent_kafka
 import kafka
 import pytest
 from _cluster import Cluster, run
-from _kafka import PATIENCE, Wire, batch, fetch_request, read_all, servers, serving_topics
-from _tap import poll
+from _kafka import Wire, batch, fetch_request, read_all, servers, serving_topics
+from _tap import PATIENCE, poll
 from _tls import client_context
 from _users import admit_by_certificate, close, logged_in, password_of
 from kafka.protocol import admin, commit, metadata

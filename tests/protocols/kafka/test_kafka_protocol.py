@@ -1,8 +1,8 @@
 """The parts of Kafka's protocol that Debian's clients do not speak: topic IDs, fetch sessions,
 leader epochs, and what tools ask about the cluster."""
-from _kafka import PATIENCE, Wire, batch, new_name, records_in
+from _kafka import Wire, batch, new_name, records_in
 from _kafka_messages import table
-from _tap import poll
+from _tap import PATIENCE, poll
 
 UNKNOWN_TOPIC_ID, NO_SESSION, WRONG_SESSION_EPOCH = 100, 70, 71
 

@@ -8,7 +8,6 @@ import lz4.frame
 import pytest
 import zstandard
 from _kafka import (
-    PATIENCE,
     Wire,
     batch,
     fetch_request,
@@ -20,7 +19,7 @@ from _kafka import (
     text,
     with_records,
 )
-from _tap import poll
+from _tap import PATIENCE, poll
 from kafka.protocol import admin, fetch, metadata, offset, produce
 
 

@@ -7,9 +7,9 @@ import hmac
 import confluent_kafka
 import kafka
 import pytest
-from _kafka import PATIENCE, Wire, batch, servers, serving_topics
+from _kafka import Wire, batch, servers, serving_topics
 from _resp import refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, http_as, logged_in, order, password_of
 
 TOPIC, GROUP, CLUSTER = 2, 3, 4

@@ -3,8 +3,8 @@ import os
 import time
 
 import pytest
-from _kafka import PATIENCE, Wire, batch, new_name, produce_request, records_in, serving_topics
-from _tap import poll
+from _kafka import Wire, batch, new_name, produce_request, records_in, serving_topics
+from _tap import PATIENCE, poll
 from kafka.protocol import fetch
 from kafka.record.legacy_records import LegacyRecordBatchBuilder
 

@@ -5,9 +5,9 @@ import struct
 import confluent_kafka
 import pytest
 from _cluster import fetch, run
-from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers, serving_topics, text
+from _kafka import Wire, batch, new_name, read_all, servers, serving_topics, text
 from _released import FOLDER, Released
-from _tap import poll
+from _tap import PATIENCE, poll
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from kafka.protocol import admin, commit, group, offset
 
@@ -218,12 +218,14 @@ def test_only_a_transaction_that_a_lost_coordinator_has_left_is_aborted():
     node.open_doors("kafka")
     with cluster, Wire(node) as wire:
         way_out = f"asterias topic groups {topic}"
-        poll(lambda: way_out in fetch(node.http, "/v1/why", 30), PATIENCE, "the finding")
+        poll(
+            lambda: way_out in fetch(node.http, "/v1/why"), PATIENCE, "the finding"
+        )
         assert stable_offset(wire, topic) == 0 and "@consumers" not in cluster.groups()
         producer = new_producer([node], "new")
         begin_with(producer, topic, b"slow")
         poll(lambda: stable_offset(wire, topic) > 0, PATIENCE, "the abort")
-        assert way_out not in fetch(node.http, "/v1/why", 30)
+        assert way_out not in fetch(node.http, "/v1/why")
         producer.commit_transaction(PATIENCE)
         poll(lambda: values_in([node], topic) == [b"slow"], PATIENCE, "the commit")
 

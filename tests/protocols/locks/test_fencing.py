@@ -9,7 +9,7 @@ from _http import Http
 from _locks import code_of, lease, next_token, surely
 from _released import FOLDER, Released
 from _resp import encode, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def fenced(node, token, *words, lock="job"):
@@ -75,12 +75,12 @@ def test_marks_count_for_the_quota_until_their_era_ends(cluster, node):
             groups = (node.status() or {}).get("groups", [])
             return [group.get("bytes") for group in groups if group["keyspace"] == "default"]
 
-        poll(lambda: size() == [wanted], 60, f"a size of {wanted}")
+        poll(lambda: size() == [wanted], PATIENCE, f"a size of {wanted}")
 
     assert fenced(node, token, "GET", "k", lock=names[0]) is None
     cluster.keyspace("set", "default", "--bytes-max", "1MiB")
     await_size(500)
-    with node.resp_client(60) as client:
+    with node.resp_client(PATIENCE) as client:
         client.send(b"".join(encode("ASTERIAS.FENCE", n, token, "GET", "k") for n in names))
         assert [code_of(client.reply()) for _ in names] == 2097 * [None] + 103 * ["OOM"]
     assert fenced(node, next_token(node, "job"), "DEL", "k", lock=names[0]) == 0
@@ -102,7 +102,11 @@ def test_marks_count_for_the_quota_until_their_era_ends(cluster, node):
 
 def assert_all_has_ended(node, holder, token):
     assert fenced(node, token, "SET", "k", "old") == "FENCED"
-    poll(lambda: code_of(surely(node, "LEASE.RENEW", holder)) == "NOLEASE", 60, "the lease ends")
+    poll(
+        lambda: code_of(surely(node, "LEASE.RENEW", holder)) == "NOLEASE",
+        PATIENCE,
+        "the lease ends",
+    )
     later = next_token(node, "job")
     assert later > token and fenced(node, later, "SET", "k", "new") == "OK"
 
@@ -156,10 +160,10 @@ def test_a_recovery_ends_all_leases_and_tokens(cluster):
     *lost, survivor = cluster.nodes
     holder = lease(survivor)
     token = surely(survivor, "LOCK.ACQUIRE", "job", holder)
-    poll(lambda: len(survivor.status()["groups"]) == 3, 60, "it has a copy of the locks")
+    poll(lambda: len(survivor.status()["groups"]) == 3, PATIENCE, "it has a copy of the locks")
     kill_together(lost)
     words = ["recover", "--stopped", "1,2", "--node", "%s:%d" % survivor.http]
-    poll(lambda: run(*words).returncode == 0, 60, "the recovery")
+    poll(lambda: run(*words).returncode == 0, PATIENCE, "the recovery")
     assert_all_has_ended(survivor, holder, token)
 
 

@@ -10,7 +10,7 @@ from _background import Child
 from _cli import asterias
 from _cluster import ASTERIAS, run
 from _locks import await_queue, lease, signal_runner, surely
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.cluster(nodes=1), pytest.mark.timeout(180)]
 
@@ -39,7 +39,7 @@ def runs(pid):
 
 
 def await_end(pid):
-    poll(lambda: not runs(pid), 60, f"process {pid} ends")
+    poll(lambda: not runs(pid), PATIENCE, f"process {pid} ends")
 
 
 def test_a_stopped_holder_cannot_overwrite_the_data_of_its_successor(node):
@@ -52,10 +52,10 @@ def test_a_stopped_holder_cannot_overwrite_the_data_of_its_successor(node):
             assert (write(second), write(first)) == ("OK", "FENCED")
             assert surely(node, "GET", "owner") == b"second"
             signal_runner(first.pid, program, signal.SIGCONT)
-            assert first.wait(60) == 4
+            assert first.wait(PATIENCE) == 4
             await_end(program)
             second.stdin.close()
-            assert second.wait(60) == 0
+            assert second.wait(PATIENCE) == 0
     assert surely(node, "LOCK.DESCRIBE", "job") is None
 
 
@@ -70,7 +70,7 @@ def test_an_election_keeps_one_copy_running(node):
             await_end(program)
             await_queue(node, "job", 1)  # it stands again
             os.kill(second.pid, signal.SIGTERM)
-            assert second.wait(60) == 128 + signal.SIGTERM
+            assert second.wait(PATIENCE) == 128 + signal.SIGTERM
             await_end(successor)
         first.stdout.readline()
         assert write(first) == "OK"
@@ -82,7 +82,7 @@ def test_the_program_is_ended_when_no_node_answers(node):
         node.stop()
         await_end(program)
         node.carry_on()
-        assert holder.wait(60) == 4
+        assert holder.wait(PATIENCE) == 4
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP])
@@ -100,7 +100,7 @@ def test_the_lock_is_released_after_the_last_child_also_if_its_node_has_restarte
         cluster.restart(node)
         surely(node, "LOCK.DESCRIBE", "job")
         holder.stdin.close()
-        assert (holder.wait(60), runs(child)) == (7, False)
+        assert (holder.wait(PATIENCE), runs(child)) == (7, False)
     assert surely(node, "LOCK.DESCRIBE", "job") is None
 
 
@@ -123,7 +123,7 @@ def test_the_program_can_ask_at_the_terminal(cluster):
     before = ["setsid", "-w", "sh", "-c", f'exec 3<>{os.ttyname(slave)} "$@"', "sh"]
     with holding(cluster.nodes[0], "lock", "only", script=script, before=before) as holder:
         os.write(master, b"secret\n")
-        assert (holder.stdout.readline(), holder.wait(60)) == ("secret\n", 0)
+        assert (holder.stdout.readline(), holder.wait(PATIENCE)) == ("secret\n", 0)
     os.close(master)
     os.close(slave)
 
@@ -134,7 +134,7 @@ def test_a_waiter_whose_login_is_refused_ends_at_once(node):
         await_queue(node, "job", 1)
         client.call("ACL", "SETUSER", "default", "resetpass", ">correct horse battery")
         client.call("CLIENT", "KILL", "TYPE", "normal")
-        assert waiter.wait(60) == 5
+        assert waiter.wait(PATIENCE) == 5
 
 
 def test_exit_codes(node):

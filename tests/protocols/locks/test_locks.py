@@ -11,12 +11,12 @@ from _cluster import Cluster, run
 from _http import Http
 from _locks import LONG, await_queue, code_of, fields, leader_first, lease, surely
 from _resp import encode
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def waiting(node, *words):
     """A connection that has sent the command."""
-    client = node.resp_client(60)
+    client = node.resp_client(PATIENCE)
     client.send(encode(*words))
     return client
 
@@ -43,7 +43,11 @@ def test_the_queue_outlives_its_leader_and_is_served_in_order(cluster):
 def test_a_new_leader_ends_a_lease_that_nobody_asks_about(cluster):
     patient = lease(cluster.nodes[0])
     leader, other, _ = leader_first(cluster, "@locks")
-    poll(lambda: isinstance(surely(other, "LOCK.ACQUIRE", "j", lease(other, 1500)), bytes), 60, "j")
+    poll(
+        lambda: isinstance(surely(other, "LOCK.ACQUIRE", "j", lease(other, 1500)), bytes),
+        PATIENCE,
+        "j",
+    )
     leader.kill()
     assert isinstance(surely(other, "LOCK.ACQUIRE", "j", patient, "WAIT", 0, "STAY"), bytes)
     assert surely(other, "LEASE.RENEW", patient) == LONG
@@ -66,7 +70,7 @@ def test_locks_are_made_at_first_use_also_with_a_node_away_and_stay_out_of_sight
     [first] = json.loads(asterias(node, "lock", "describe", "job", "--json"))["holders"]
     assert (first["label"], first["token"]) == ("me", token.decode())
     cluster.nodes[2].start()
-    poll(lambda: surely(node, "PING") and has_copy(cluster.nodes[2]), 90, "a third copy")
+    poll(lambda: surely(node, "PING") and has_copy(cluster.nodes[2]), PATIENCE, "a third copy")
 
 
 def has_copy(node):
@@ -108,7 +112,7 @@ def test_barriers_elections_and_groups_wake_those_who_wait(node):
     joined = surely(node, "GROUP.JOIN", "team", b)
     observer = waiting(node, "ELECTION.LEADER", "boss", "AFTER", first, "WAIT", 0)
     with observer, waiting(node, "GROUP.READ", "team", b, "AFTER", joined, "WAIT", 0) as member:
-        poll(lambda: node.metric("asterias_resp_blocked_clients") == 2, 60, "both wait")
+        poll(lambda: node.metric("asterias_resp_blocked_clients") == 2, PATIENCE, "both wait")
         surely(node, "LEASE.REVOKE", a)
         assert fields(observer.reply())["value"] == b"at b"
         view = fields(member.reply()[0])
@@ -124,7 +128,7 @@ def test_a_long_lease_keeps_what_is_left_over_a_restart_until_it_is_renewed(clus
         reply = surely(node, "LEASE.TTL", one)
         return reply if isinstance(reply, int) else 0
 
-    poll(lambda: left(renewed) < 5_500, 60, "the leases have aged")
+    poll(lambda: left(renewed) < 5_500, PATIENCE, "the leases have aged")
     was_renewed = surely(node, "LEASE.RENEW", renewed) == 10_001
     cluster.restart(node)
     # The first is read first, and has its time from the same moment on.

@@ -5,13 +5,13 @@ import functools
 from _background import beside
 from _locks import leader_first, surely
 from _resp import Error, encode
-from _tap import poll
+from _tap import PATIENCE, poll
 
 LIMIT = ["CL.THROTTLE", "api", 29, 1, 86400]  # 30 at once, and then one a day
 
 
 def passed(nodes, tries):
-    clients = [node.resp_client(30) for node in nodes]
+    clients = [node.resp_client() for node in nodes]
     for client in clients:
         client.send(tries * encode(*LIMIT))
     replies = [client.reply() for client in clients for _ in range(tries)]
@@ -48,14 +48,14 @@ def test_what_passes_while_leaders_are_killed_is_at_most_the_rate_and_one_burst(
 
     def press(node, ending):
         while not ending.wait(0.05):
-            with contextlib.suppress(OSError, Error), node.resp_client(30) as client:
+            with contextlib.suppress(OSError, Error), node.resp_client() as client:
                 while not ending.wait(0.005):
                     refused = client.call("CL.THROTTLE", "api", burst - 1, rate, 1)[0]
                     counts[node] = (counts[node][0] + 1 - refused, counts[node][1] + refused)
 
     def await_refusals():
         goal = {node: counts[node][1] + 20 for node in cluster.running()}
-        poll(lambda: all(counts[node][1] >= goal[node] for node in goal), 120, "refusals")
+        poll(lambda: all(counts[node][1] >= goal[node] for node in goal), PATIENCE, "refusals")
 
     began = now()
     with beside(*(functools.partial(press, node) for node in cluster.nodes)):

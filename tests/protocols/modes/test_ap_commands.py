@@ -3,9 +3,9 @@ import random
 
 import pytest
 from _http import Http
-from _modes import PATIENCE, create, keyspace_output, patiently, write_everywhere
+from _modes import create, keyspace_output, patiently, write_everywhere
 from _resp import Error, attempt, pipeline, refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 
 MIB = 1024 * 1024
 

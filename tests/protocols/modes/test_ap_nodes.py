@@ -3,7 +3,6 @@ import time
 
 import pytest
 from _modes import (
-    PATIENCE,
     create,
     keyspace_output,
     number_of,
@@ -13,7 +12,7 @@ from _modes import (
     write_everywhere,
 )
 from _resp import Error, attempt, pipeline, refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def await_absence(client, choice):

@@ -1,8 +1,8 @@
 """The modes sync and async, whose primary has backups."""
 from _locks import next_token
-from _modes import PATIENCE, create, number_of, patiently, start_again, with_evidence
+from _modes import create, number_of, patiently, start_again, with_evidence
 from _resp import Error, attempt, refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 
 SHORT = ["--command-timeout", "1s"]
 

@@ -1,9 +1,9 @@
 """Bounded reads and tokens, and the commands that choose them."""
 import pytest
 from _http import Http
-from _modes import PATIENCE, as_evidence, create, number_of, patiently, with_evidence
+from _modes import as_evidence, create, number_of, patiently, with_evidence
 from _resp import Error, attempt, pipeline, refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 
 NEAR = "asterias_router_bounded_reads_total"
 

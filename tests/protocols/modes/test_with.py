@@ -1,8 +1,7 @@
 """ASTERIAS.WITH is no way past a right, a pause or a record."""
 import pytest
-from _modes import PATIENCE
 from _resp import encode, pipeline, refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, http_as, logged_in
 
 WITH = ("ASTERIAS.WITH", "age=1s")

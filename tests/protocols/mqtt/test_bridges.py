@@ -13,7 +13,6 @@ from _mqtt import (
     CONNACK,
     CONNECT,
     KEEPS_RETAIN,
-    PATIENCE,
     PUBACK,
     PUBLISH,
     PUBREC,
@@ -24,7 +23,7 @@ from _mqtt import (
     packet,
     u16,
 )
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import certificates, client_context
 from _users import close, logged_in, operate, order, password_of
 
@@ -67,7 +66,7 @@ def await_row(node, name, **wanted):
         rows = json.loads(bridge(node, "list"))["bridges"]
         return [one for one in rows if one["name"] == name and wanted.items() <= one.items()]
 
-    return poll(row, 2 * PATIENCE, f"the bridge with {wanted}", ignoring=AssertionError)[0]
+    return poll(row, PATIENCE, f"the bridge with {wanted}", ignoring=AssertionError)[0]
 
 
 def add(node, name, address, topics, *more):
@@ -249,7 +248,7 @@ def test_a_message_that_another_broker_has_refused_is_repeated_alone(node):
     def accept(server):
         link = Client.__new__(Client)
         link.socket, link.version, link.early = server.accept()[0], 5, []
-        link.socket.settimeout(PATIENCE)
+        link.socket.settimeout(SHORT_PATIENCE)
         link.input, link.send = link.socket.makefile("rb"), link.socket.sendall
         link.expect(CONNECT)
         link.send(packet(CONNACK, b"\1\0\0"))
@@ -257,7 +256,7 @@ def test_a_message_that_another_broker_has_refused_is_repeated_alone(node):
         return link
 
     with socket.create_server((HOST, 0)) as server:
-        server.settimeout(PATIENCE)
+        server.settimeout(SHORT_PATIENCE)
         add(node, name, server.getsockname(), f"{name} out 1", "--protocol", "5")
         for payload in "abc":
             here.publish(name, payload)

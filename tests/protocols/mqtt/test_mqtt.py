@@ -12,7 +12,6 @@ from _mqtt import (
     KEEPS_RETAIN,
     NO_LOCAL,
     NO_RETAINED,
-    PATIENCE,
     PUBACK,
     PUBCOMP,
     PUBLISH,
@@ -25,7 +24,7 @@ from _mqtt import (
     roaming,
     u16,
 )
-from _tap import poll
+from _tap import PATIENCE, poll
 
 versions = pytest.mark.parametrize("version", [4, 5])
 both_ways = pytest.mark.parametrize("qos", [0, 1])

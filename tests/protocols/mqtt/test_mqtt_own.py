@@ -6,7 +6,6 @@ from _cluster import run
 from _locks import fields, surely
 from _mqtt import (
     DISCONNECT,
-    PATIENCE,
     PUBACK,
     PUBCOMP,
     PUBREL,
@@ -19,7 +18,7 @@ from _mqtt import (
     u16,
 )
 from _secure import SecureCluster
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import certificates, client_context, start_with_client_certificates
 from _users import add_user, close, logged_in, order, password_of
 
@@ -38,7 +37,7 @@ def await_moved(node, count):
     def has_moved():
         return all(feed["moved"] == count for feed in mqtt(node, "list")["feeds"])
 
-    poll(has_moved, 2 * PATIENCE, f"{count} moved messages")
+    poll(has_moved, PATIENCE, f"{count} moved messages")
 
 
 @pytest.mark.cluster(mqtt=True, options=["--balance", "off"])
@@ -63,7 +62,7 @@ def test_over_a_killed_node_qos_1_is_not_lost_and_qos_2_is_not_doubled(cluster):
         writer.on_publish = lambda _, __, number: number == count // 2 and victim.kill()
         for n in range(2 * count):
             writer.publish(f"n/{1 + n % 2}", n // 2, 1 + n % 2)
-        poll(lambda: all(len(set(numbers(q))) == count for q in (1, 2)), 90, "all messages")
+        poll(lambda: all(len(set(numbers(q))) == count for q in (1, 2)), PATIENCE, "all messages")
         assert not victim.alive() and sorted(numbers(2)) == list(range(count))
     assert sorted(mourner.payloads(2)) == ["gone", "unfinished"]
     await_moved(others[0], count)

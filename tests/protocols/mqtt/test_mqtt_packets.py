@@ -7,7 +7,6 @@ import pytest
 from _mqtt import (
     CONNACK,
     DISCONNECT,
-    PATIENCE,
     PINGREQ,
     PINGRESP,
     PUBACK,
@@ -24,7 +23,7 @@ from _mqtt import (
     text,
     u16,
 )
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 @pytest.fixture(scope="module")

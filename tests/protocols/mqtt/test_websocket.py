@@ -6,8 +6,8 @@ import threading
 import paho.mqtt.client as paho
 import pytest
 from _cluster import HOST, free_ports
-from _mqtt import PATIENCE, Client, eventually, hello, new_name
-from _tap import poll
+from _mqtt import Client, eventually, hello, new_name
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import certificates, client_context, start_with_client_certificates
 from _users import close, logged_in
 
@@ -38,7 +38,7 @@ def frame(payload, first=FINAL | BINARY):
 
 class Page:
     def __init__(self, address, headers=None, tls=None):
-        self.socket = socket.create_connection(address, PATIENCE)
+        self.socket = socket.create_connection(address, SHORT_PATIENCE)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=HOST)
         self.input, self.send = self.socket.makefile("rb"), self.socket.sendall

@@ -12,7 +12,7 @@ from _cluster import Cluster, fetch
 from _consul import Consul, answer_of
 from _locks import surely
 from _names import Backend, ask, instances, records, register
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import close, logged_in
 from _web import QuietHandler, WebServer
 
@@ -163,7 +163,11 @@ def test_checks_of_http_tcp_and_grpc_follow_their_targets(consul):
                 {"GRPC": f"127.0.0.1:{port}/db"},
             ]
             consul.register("probed", Checks=[one | {"Interval": "1s"} for one in targets])
-            poll(lambda: all(c["Output"] for c in consul.get("health/checks/probed")), 60, "all")
+            poll(
+                lambda: all(c["Output"] for c in consul.get("health/checks/probed")),
+                PATIENCE,
+                "all",
+            )
             assert consul.statuses("probed") == "warning critical passing passing critical".split()
             refused = {"Name": "x", "HTTP": away, "Interval": "1s"}
             assert consul.ask("PUT", "agent/check/register", refused).status == 403
@@ -189,7 +193,7 @@ def test_a_registration_may_have_the_loose_forms_that_consul_takes(consul):
         ]
         checks = [one | {"Interval": "1s"} for one in checks]
         consul.register("loose", Kind="typical", Tags=[None], Meta={"a": None}, Checks=checks)
-        poll(lambda: consul.statuses("loose") == ["passing"] * 2, 60, "both checks")
+        poll(lambda: consul.statuses("loose") == ["passing"] * 2, PATIENCE, "both checks")
         (entry,) = consul.get("/health/service/loose")
         consul.put("agent/service/deregister/loose")
     assert logins == {"/%c3%a9?to=a@b%20c": ["Basic bWU6cEBzcw=="], "/own": ["Bearer t"]}
@@ -235,7 +239,7 @@ def test_an_instance_that_stays_critical_is_removed_and_leaves_nothing(node, con
     [identity] = instances(node, "NAME", "brief")
     surely(node, "PROXY.SET", "drain", identity, "{}")
     consul.register("brief", Check=check | {"TTL": "100ms"})
-    poll(lambda: "brief" not in consul.get("catalog/services"), 60, "its removal")
+    poll(lambda: "brief" not in consul.get("catalog/services"), PATIENCE, "its removal")
     assert surely(node, "PROXY.LIST", "drain") == [] and node.metric("asterias_leases") == leases
 
 
@@ -246,9 +250,13 @@ def test_the_metrics_of_a_service_end_with_it(node, consul):
         consul.register("called", Port=backend.port)
         instances(node)
         surely(node, "SERVICE.CALL", "called", "GET", "/")
-    assert 'service="called"' in fetch(node.http, "/metrics", 30)
+    assert 'service="called"' in fetch(node.http, "/metrics")
     consul.put("agent/service/deregister/called")
-    poll(lambda: 'service="called"' not in fetch(node.http, "/metrics", 30), 60, "their end")
+    poll(
+        lambda: 'service="called"' not in fetch(node.http, "/metrics"),
+        PATIENCE,
+        "their end",
+    )
 
 
 def test_what_is_not_served_is_empty_or_refused_by_name(consul):

@@ -17,20 +17,22 @@ from _cluster import fetch, free_ports, kill_together
 from _locks import code_of, fields, surely
 from _names import Backend, ask, await_records, instances, records, register
 from _resp import encode
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 WEB = "web.service.asterias."
 
 
 def dig(node, *words):
     command = ["dig", "-r", f"@{node.dns[0]}", "-p", str(node.dns[1]), "+time=20", *words]
-    return subprocess.run(command, capture_output=True, text=True, timeout=90, check=True).stdout
+    return subprocess.run(
+        command, capture_output=True, text=True, timeout=PATIENCE, check=True
+    ).stdout
 
 
 @pytest.mark.cluster(nodes=1, shards=2, dns=True, options="--dns-zone Dc.Test --dns-ttl 7s".split())
 def test_every_type_of_record_is_read_by_dig_and_dnspython(node):
     assert records(node, "web.shop.service.dc.test.") == "NXDOMAIN"
-    assert "@names" not in str(node.status(30)), "DNS alone creates nothing"
+    assert "@names" not in str(node.status(SHORT_PATIENCE)), "DNS alone creates nothing"
     register(node, "shop/web", "w1", "10.0.0.1", 80, "WEIGHT", 5, "ATTRIBUTE", "zone", "a b")
     register(node, "shop/web", "w2", "fd00::2", 81)
     surely(node, "SERVICE.LINK", "www", "shop/web")
@@ -79,8 +81,8 @@ def test_damaged_and_pipelined_queries_get_responses_that_dnspython_reads(cluste
     stream = b"".join(struct.pack("!H", len(query)) + query for query in queries)
     with contextlib.ExitStack() as stack:
         for _ in range(300):  # more than dns-connections-max, and each stops in a message
-            stack.enter_context(socket.create_connection(node.dns, 60)).send(b"\0")
-        link = stack.enter_context(socket.create_connection(node.dns, 60))
+            stack.enter_context(socket.create_connection(node.dns, PATIENCE)).send(b"\0")
+        link = stack.enter_context(socket.create_connection(node.dns, PATIENCE))
         for byte in stream[:40]:
             link.send(bytes([byte]))
         link.sendall(stream[40:])
@@ -91,7 +93,7 @@ def test_damaged_and_pipelined_queries_get_responses_that_dnspython_reads(cluste
         if response.answer:
             asked = dns.message.from_wire(bytes(query), question_only=True)
             assert response.question == asked.question
-    with socket.create_connection(node.dns, 60) as link:
+    with socket.create_connection(node.dns, PATIENCE) as link:
         link.sendall(b"GET / HTTP/1.1\r\n\r\n")
         assert link.recv(100) == b""
     with socket.socket(type=socket.SOCK_DGRAM) as link:
@@ -105,11 +107,17 @@ def test_a_node_answers_without_a_majority_also_after_a_restart_and_without_a_re
     for number in (1, 2, 3):
         register(cluster.nodes[0], "web", f"w{number}", f"10.0.0.{number}", 80)
     for node in cluster.nodes:
-        poll(lambda: node.metric("asterias_names_saved_revision") == 3, 60, "a saved copy")
+        poll(lambda: node.metric("asterias_names_saved_revision") == 3, PATIENCE, "a saved copy")
     surely(cluster.nodes[0], "SERVICE.DEREGISTER", "web", "w3")
     for node in cluster.nodes:
-        poll(lambda: node.metric("asterias_names_saved_revision") == 4, 60, "an appended change")
-    holders = [node for node in cluster.nodes if "@names" in str(node.status(30)["groups"])]
+        poll(
+            lambda: node.metric("asterias_names_saved_revision") == 4,
+            PATIENCE,
+            "an appended change",
+        )
+    holders = [
+        node for node in cluster.nodes if "@names" in str(node.status(SHORT_PATIENCE)["groups"])
+    ]
     [stranger] = [node for node in cluster.nodes if node not in holders]
     both = ["10.0.0.1", "10.0.0.2"]
     kill_together(holders[1:])
@@ -123,7 +131,7 @@ def test_a_node_answers_without_a_majority_also_after_a_restart_and_without_a_re
     for node in (holders[0], stranger):
         await_records(node, WEB, both)
     assert fields(surely(stranger, "SERVICE.FIND", "STALE"))["stale"] == 1
-    with stranger.resp_client(60) as client:
+    with stranger.resp_client(PATIENCE) as client:
         client.call("CONFIG", "SET", "command-timeout", "100ms")
         client.send(encode("SERVICE.FIND"))
         assert code_of(client.reply()) == "CLUSTERDOWN"
@@ -137,7 +145,11 @@ def test_a_node_answers_without_a_majority_also_after_a_restart_and_without_a_re
     holders[2].start()
     for node in cluster.nodes:
         await_records(node, WEB, ["10.0.0.1"])
-        poll(lambda: node.metric("asterias_names_saved_revision") == 5, 60, "what it has missed")
+        poll(
+            lambda: node.metric("asterias_names_saved_revision") == 5,
+            PATIENCE,
+            "what it has missed",
+        )
 
 
 HAPROXY = """
@@ -165,7 +177,7 @@ def test_haproxy_takes_its_servers_from_dns(cluster, tmp_path):
     configuration.write_text(HAPROXY.format(dns=node.dns, port=port))
 
     def served():
-        return {fetch((node.host, port), "/", 30) for _ in range(4)}
+        return {fetch((node.host, port), "/") for _ in range(4)}
 
     first, second, health = (Backend(f"127.0.0.{number}") for number in (2, 3, 3))
     with first, second, health:
@@ -174,6 +186,6 @@ def test_haproxy_takes_its_servers_from_dns(cluster, tmp_path):
         register(node, "web", "b", second.host, second.port, *check)
         command = ["/usr/sbin/haproxy", "-db", "-n", "64", "-f", configuration]
         with Child(command):
-            poll(lambda: served() == {first.host, second.host}, 60, "both servers", OSError)
+            poll(lambda: served() == {first.host, second.host}, PATIENCE, "both servers", OSError)
             health.status = 503
-            poll(lambda: served() == {first.host}, 60, "only the healthy server", OSError)
+            poll(lambda: served() == {first.host}, PATIENCE, "only the healthy server", OSError)

@@ -8,7 +8,7 @@ from _locks import code_of, fields, leader_first, surely
 from _names import Backend, await_records, instances, records, register
 from _resp import encode
 from _secure import SecureCluster
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 WEB = "web.service.asterias."
 OFTEN = ("EVERY", 100)
@@ -18,7 +18,7 @@ def await_reason(node, identity, text):
     def reason():
         return instances(node, "ALL", "ID", identity)[identity]["reason"] or b""
 
-    poll(lambda: text in reason().decode(), 60, f"{identity} fails with '{text}'")
+    poll(lambda: text in reason().decode(), PATIENCE, f"{identity} fails with '{text}'")
 
 
 @pytest.mark.cluster(dns=True)
@@ -30,7 +30,7 @@ def test_a_failure_is_noticed_although_the_checking_node_has_died(cluster):
         for node in cluster.nodes:
             await_records(node, WEB, [first.host, second.host])
         checker, *others = leader_first(cluster, "@names")
-        watch = others[0].resp_client(60)
+        watch = others[0].resp_client(PATIENCE)
         cursor = fields(watch.call("SERVICE.WATCH", "ID", "b"))["cursor"]
         watch.send(encode("SERVICE.WATCH", "ID", "b", "CURSOR", cursor, "WAIT", 0))
         second.__exit__()
@@ -55,19 +55,23 @@ def test_checks_follow_no_redirect_and_write_only_changes(cluster, node):
         await_records(node, WEB, [up.host])
 
         def commit():
-            groups = node.status(30)["groups"]
+            groups = node.status(SHORT_PATIENCE)["groups"]
             return [one["commit"] for one in groups if one["keyspace"] == "@names"]
 
         up.status = 500  # fewer times than FAILURES
         before, asked = commit(), len(up.paths)
-        poll(lambda: len(up.paths) > asked + 2, 60, "three more checks")
+        poll(lambda: len(up.paths) > asked + 2, PATIENCE, "three more checks")
         up.status = 200
         assert commit() == before
         assert set(up.paths) == {"/up?x=1"}
 
         node_words = ["config", "set", "check-networks"]
         asterias(node, *node_words, moved.host)
-        poll(lambda: surely(node, "CONFIG", "GET", "check-networks")[1] == b"127.0.0.3", 60, "set")
+        poll(
+            lambda: surely(node, "CONFIG", "GET", "check-networks")[1] == b"127.0.0.3",
+            PATIENCE,
+            "set",
+        )
         refused = surely(node, "SERVICE.REGISTER", "web", "x", f"::ffff:{up.host}", up.port, "TCP")
         assert code_of(refused) == "NOPERM" and "check-networks" in str(refused)
         assert run(*node_words, "10.0.0.0/33", "--node", cluster.endpoints()).returncode != 0
@@ -78,23 +82,23 @@ def test_a_narrower_list_stops_the_checks_and_why_says_so(cluster, node):
     with Backend("127.0.0.2") as backend:
         register(node, "web", "a", backend.host, backend.port, "HTTP", "/", *OFTEN)
         surely(node, "SERVICE.LINK", "db", "nowhere")
-        poll(lambda: instances(node), 60, "a is healthy")
+        poll(lambda: instances(node), PATIENCE, "a is healthy")
         asterias(node, "config", "set", "check-networks", "none")
-        poll(lambda: not instances(node), 60, "a fails")
+        poll(lambda: not instances(node), PATIENCE, "a fails")
         why = json.loads(run("why", "--json", "--node", cluster.endpoints()).stdout)
         told = " ".join(finding["what"] for finding in why["findings"])
         for words in ("check the instance 'a'", "healthy in the service 'web'", "the link 'db'"):
             assert words in told
         asterias(node, "config", "unset", "check-networks")
-        poll(lambda: instances(node), 60, "a is healthy again")
-        assert node.terminate(60) == 0
+        poll(lambda: instances(node), PATIENCE, "a is healthy again")
+        assert node.terminate(PATIENCE) == 0
 
 
 @pytest.mark.cluster(nodes=1, dns=True)
 def test_an_instance_ends_with_its_lease(node):
     register(node, "web", "long", "10.0.0.1", 80, "TTL", 600_000)
     register(node, "web", "short", "10.0.0.2", 80, "TTL", 200)
-    poll(lambda: set(instances(node, "ALL")) == {"long"}, 60, "the short lease ends")
+    poll(lambda: set(instances(node, "ALL")) == {"long"}, PATIENCE, "the short lease ends")
     await_records(node, WEB, ["10.0.0.1"])
     assert code_of(surely(node, "SERVICE.RENEW", "web", "short")) == "NOLEASE"
     assert code_of(surely(node, "SERVICE.RENEW", "other", "long")) == "NOLEASE"
@@ -106,14 +110,14 @@ def test_checks_and_dns_need_no_tls_in_a_secure_cluster():
         address = f"{backend.host}:{backend.port}"
         cluster.operator.does("service", "register", "web", address, "--http", "/", "--every", "1")
         node = cluster.nodes[0]
-        poll(lambda: records(node, WEB, tcp=True) == [backend.host], 60, "a healthy instance")
+        poll(lambda: records(node, WEB, tcp=True) == [backend.host], PATIENCE, "a healthy instance")
 
 
 @pytest.mark.cluster(dns=True)
 def test_a_waiting_watch_learns_that_its_node_is_cut_off(cluster):
     node, *others = cluster.nodes
     register(node, "web", "a", "10.0.0.1", 80)
-    with node.resp_client(60) as watch:
+    with node.resp_client(PATIENCE) as watch:
         cursor = fields(watch.call("SERVICE.WATCH", "NAME", "web"))["cursor"]
         watch.send(encode("SERVICE.WATCH", "NAME", "web", "CURSOR", cursor, "WAIT", 0))
         for other in others:

@@ -11,7 +11,7 @@ from _locks import code_of, fields, surely
 from _names import Backend, await_records, instances, records, register
 from _released import FOLDER, Released
 from _resp import attempt, encode
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _users import add_user, close, logged_in, order
 
 
@@ -32,12 +32,12 @@ def test_every_node_finds_what_was_acknowledged_and_its_watches_wake(cluster):
     assert set(instances(third, "NAME", "www", "WHERE", "mem>=10")) == {"w10", "w11"}
 
     searches = (["NAME", "shop/web"], ["NAME", "www"], ["ID", "w1"], ["WHERE", "zone in (a, b)"])
-    clients = [third.resp_client(60) for _ in searches]
+    clients = [third.resp_client(PATIENCE) for _ in searches]
     for client, search in zip(clients, searches):
         page = fields(attempt(client, "SERVICE.WATCH", *search))
         assert page["reset"] == 1 and page["instances"]
         client.send(encode("SERVICE.WATCH", *search, "CURSOR", page["cursor"], "WAIT", 0))
-    poll(lambda: third.metric("asterias_resp_blocked_clients") == 4, 60, "the watches wait")
+    poll(lambda: third.metric("asterias_resp_blocked_clients") == 4, PATIENCE, "the watches wait")
     register(first, "other", "o1", "10.0.0.3", 80)
     assert surely(first, "SERVICE.DEREGISTER", "shop/web", "w1") == 1
     pages = [fields(client.reply()) for client in clients]
@@ -77,7 +77,7 @@ def test_the_command_line_and_http_reach_the_same_services(cluster, node):
         assert post("register", name="shop/web", **body).ok()["result"] == 1
         assert next(events) == "put"
         assert service("deregister", "shop/web", "10.0.0.7:80")["removed"]
-        assert list(events) == ["gone"] and told.wait(60) == 0
+        assert list(events) == ["gone"] and told.wait(PATIENCE) == 0
     found = web.ask("GET", "/v1/service/find?under=shop&where=mem%3E%3D8").ok()["instances"]
     assert found == service("find", "--id", "v6")["instances"]
     assert found[0]["attributes"] == {"mem": "8"}
@@ -144,7 +144,11 @@ def test_a_restore_brings_all_back_but_the_leases_and_a_drop_empties_dns(
     asterias(new, "restore", tmp_path / "backups")
     await_records(new, "www.service.asterias.", ["10.0.0.1", "web.service.asterias."])
     assert set(instances(new, "ALL")) == {"kept"}
-    poll(lambda: code_of(surely(new, "SERVICE.RENEW", "web", "leased")) == "NOLEASE", 60, "the end")
+    poll(
+        lambda: code_of(surely(new, "SERVICE.RENEW", "web", "leased")) == "NOLEASE",
+        PATIENCE,
+        "the end",
+    )
 
     cluster.keyspace("drop", "@names", "--force")
     await_records(old, "web.service.asterias.", "NXDOMAIN")
@@ -160,13 +164,15 @@ def test_names_go_on_after_a_recovery(cluster):
     register(survivor, "web", "a", "10.0.0.1", 80)
 
     def applied():
-        groups = [group for node in cluster.nodes for group in node.status(30)["groups"]]
+        groups = [
+            group for node in cluster.nodes for group in node.status(SHORT_PATIENCE)["groups"]
+        ]
         return [group["applied"] for group in groups if group["keyspace"] == "@names"]
 
-    poll(lambda: len(applied()) == 3 and len(set(applied())) == 1, 60, "all replicas have it")
+    poll(lambda: len(applied()) == 3 and len(set(applied())) == 1, PATIENCE, "all replicas have it")
     kill_together(lost)
     words = ["recover", "--stopped", "1,2", "--node", "%s:%d" % survivor.http]
-    poll(lambda: run(*words).returncode == 0, 60, "the recovery")
+    poll(lambda: run(*words).returncode == 0, PATIENCE, "the recovery")
     register(survivor, "web", "b", "10.0.0.2", 80)
     await_records(survivor, "web.service.asterias.", ["10.0.0.1", "10.0.0.2"])
 

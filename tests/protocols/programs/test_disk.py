@@ -9,7 +9,7 @@ from _cli import asterias
 from _cluster import Cluster
 from _locks import surely
 from _programs import JOBS, job, needs_sandbox
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = needs_sandbox
 FAILED, CHECK_FAILED, KILLED = 1, 4, 137
@@ -103,5 +103,9 @@ def test_an_erasure_names_the_node_that_is_down(start_cluster):
     assert "node 3 may still have" in job(node, "kill", "d", "--erase", code=FAILED).stderr
     assert os.path.isdir(f"{lost.data}/programs/d.1")
     lost.start()
-    poll(lambda: job(node, "kill", "d", "--erase", code=None).returncode == 0, 90, "the erasure")
+    poll(
+        lambda: job(node, "kill", "d", "--erase", code=None).returncode == 0,
+        PATIENCE,
+        "the erasure",
+    )
     assert directories(lost) == []

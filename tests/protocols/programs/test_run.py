@@ -8,7 +8,7 @@ import uuid
 import pytest
 from _locks import surely
 from _programs import JOBS, begin, job, needs_sandbox, show, until
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = needs_sandbox
 FAILED, USAGE, CHECK_FAILED, REFUSED, KILLED = 1, 2, 4, 5, 137
@@ -46,7 +46,7 @@ def test_output_beyond_the_log_waits_for_its_reader(node):
     with begin(node, "run", "--name", "loud", "--", "seq", 500_000) as reader:
         output = reader.stdout.read(1)
         size = lambda: sum(len(piece[2]) for piece in surely(node, "JOB.LOGS", "loud")[3])
-        poll(lambda: size() > 900_000, 60, "a full log")
+        poll(lambda: size() > 900_000, PATIENCE, "a full log")
         output += reader.stdout.read()
     assert output == b"".join(b"%d\n" % n for n in range(1, 500_001)) and reader.returncode == 0
     assert "some output is missing" in job(node, "logs", "loud").stderr
@@ -111,7 +111,7 @@ def test_a_directory_lasts_and_a_program_that_keeps_ending_is_reported(node):
     job(node, "run", "--name", "a/b", "--restart", "--directory", "--", "sh", "-c", script)
     until(node, "a/b", lambda program: program["trouble"])
     assert job(node, "logs", "a/b").stdout.startswith("1\n2\n3\n")
-    poll(lambda: "a/b ends again" in job(node, "why", code=None).stdout, 60, "the finding")
+    poll(lambda: "a/b ends again" in job(node, "why", code=None).stdout, PATIENCE, "the finding")
     assert node.metric("asterias_job_failures_total") >= 3
     job(node, "kill", "a/b")
 

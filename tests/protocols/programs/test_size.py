@@ -5,7 +5,7 @@ import pytest
 from _cluster import run
 from _locks import surely
 from _programs import JOBS
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 @pytest.mark.cluster(nodes=1, options=JOBS)
@@ -19,4 +19,4 @@ def test_programs_weigh_what_they_store(node):
         size = json.loads(listed)["nodes"][0]["bytes"]
         return size > 400_000 and size
 
-    assert poll(weighed, 60, "the weighing") < 1_000_000
+    assert poll(weighed, PATIENCE, "the weighing") < 1_000_000

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 from _programs import JOBS, job, needs_sandbox, processes_with, until
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 pytestmark = needs_sandbox
 
@@ -40,11 +40,11 @@ def slow_du(monkeypatch: Any) -> Iterator[None]:
 def test_a_sandbox_ends_with_a_worker_that_dies_as_the_program_begins(start_cluster, moment):
     (node,), mark = start_cluster(nodes=1, options=JOBS).nodes, uuid.uuid4().hex
     job(node, "run", "-d", "--name", "p", "--directory", "--", "sh", "-c", "sleep 60; :", mark)
-    (worker,) = poll(lambda: children(node.process.pid, "asterias-worker"), 60, "the worker")
-    (outer,) = poll(lambda: children(worker, "bwrap"), 60, "bubblewrap")
-    (first,) = poll(lambda: children(outer, "bwrap"), 60, "the first process")
-    (measure,) = poll(lambda: children(worker, "sleep"), 60, "the measure")
-    poll(lambda: pathlib.Path(f"/proc/{first}", "root", "work").exists(), 60, "the walls")
+    (worker,) = poll(lambda: children(node.process.pid, "asterias-worker"), PATIENCE, "the worker")
+    (outer,) = poll(lambda: children(worker, "bwrap"), PATIENCE, "bubblewrap")
+    (first,) = poll(lambda: children(outer, "bwrap"), PATIENCE, "the first process")
+    (measure,) = poll(lambda: children(worker, "sleep"), PATIENCE, "the measure")
+    poll(lambda: pathlib.Path(f"/proc/{first}", "root", "work").exists(), PATIENCE, "the walls")
     handles = [os.pidfd_open(pid) for pid in (first, measure)]
     try:
         os.kill(first, signal.SIGSTOP)
@@ -57,7 +57,7 @@ def test_a_sandbox_ends_with_a_worker_that_dies_as_the_program_begins(start_clus
         poll(lambda: str(outer) not in processes_with(mark), 60, "the end of bubblewrap")
         with contextlib.suppress(ProcessLookupError):
             signal.pidfd_send_signal(handles[0], signal.SIGCONT)
-        poll(lambda: not processes_with(mark), 20, "the end of the sandbox")
+        poll(lambda: not processes_with(mark), SHORT_PATIENCE, "the end of the sandbox")
     finally:
         if moment == "with its node":
             node.carry_on()

@@ -7,7 +7,7 @@ import pytest
 from _certificates import EAB_ID, EAB_KEY, Balancer, Pebble, await_finding, get, listed
 from _cli import REFUSED, USAGE, told
 from _cluster import HOST
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import certificates
 from _web import QuietHandler, WebServer
 
@@ -15,7 +15,7 @@ CHALLENGE = "/.well-known/acme-challenge/"
 
 
 def await_trouble(node, name, part):
-    poll(lambda: part in listed(node, name)["acme"]["trouble"], 60, f"the trouble '{part}'")
+    poll(lambda: part in listed(node, name)["acme"]["trouble"], PATIENCE, f"the trouble '{part}'")
 
 
 @pytest.mark.soak("acme")
@@ -102,7 +102,9 @@ def test_the_authority_is_named_and_verified_and_its_pause_is_kept(cluster, tmp_
     for token, host in (("a-1", "other.example"), ("<b>", "shop.example"), ("", "shop.example")):
         assert get(node.proxy, CHALLENGE + token, host)[0] == 404
     told(node, "certificate", "acme", "remove")
-    poll(lambda: get(node.proxy, CHALLENGE + "a", "shop.example")[0] == 404, 30, "the removal")
+    poll(
+        lambda: get(node.proxy, CHALLENGE + "a", "shop.example")[0] == 404, PATIENCE, "the removal"
+    )
     assert "no ACME account" in await_finding(node, "acme-failing")["what"]
 
 
@@ -113,7 +115,7 @@ def test_an_order_outlives_its_node_and_all_nodes_serve_each_renewal(cluster, tm
         pebble.set_account(cluster.nodes[0], "--eab-id", EAB_ID)
         balancer.is_open.clear()
         told(cluster.nodes[0], "certificate", "order", "shop.example")
-        assert balancer.is_asked.wait(60)
+        assert balancer.is_asked.wait(PATIENCE)
         leader = cluster.leader("@names")
         leader.kill()
         balancer.is_open.set()
@@ -137,4 +139,4 @@ def test_an_order_outlives_its_node_and_all_nodes_serve_each_renewal(cluster, tm
 
     told(leader, "certificate", "acme", "remove")
     for code in ("proxy-certificate-expiring", "proxy-certificate-expired"):
-        await_finding(cluster.leader("@names"), code, 90)
+        await_finding(cluster.leader("@names"), code)

@@ -15,7 +15,7 @@ from _certificates import await_finding
 from _cluster import HOST, free_ports, run
 from _http2 import Client
 from _locks import surely
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import certificates, client_context, start_with_client_certificates
 from _users import order
 
@@ -53,7 +53,7 @@ def node(start_node, tmp_path_factory):
 
 
 def connect(address, source):
-    return socket.create_connection(address, 30, source_address=(source, 0))
+    return socket.create_connection(address, SHORT_PATIENCE, source_address=(source, 0))
 
 
 def ask(site, address, target="/", source=HOST, first=b"", method="GET", tls=None, **headers):
@@ -74,13 +74,13 @@ def logged(node, **fields):
         lines = map(json.loads, node.access_log.read_text().split("\n")[:-1])
         return next((line for line in lines if fields.items() <= line.items()), None)
 
-    return poll(find, 30, f"a line with {fields}", OSError)
+    return poll(find, PATIENCE, f"a line with {fields}", OSError)
 
 
 @contextlib.contextmanager
 def running(command, port):
     with Child(command) as child:
-        poll(lambda: connect((HOST, port), HOST).close() is None, 30, command[0], OSError)
+        poll(lambda: connect((HOST, port), HOST).close() is None, PATIENCE, command[0], OSError)
         yield child
 
 
@@ -269,7 +269,7 @@ def test_the_proxy_protocol_is_required_from_trusted_networks_and_refused_from_o
     assert SENDS_PROXY.encode() in say(node.resp, SENDS_PROXY, SIGNATURE + b"\x20\0\0\0" + info)
     assert b"addr=192.0.2.1" not in say(node.resp, HOST, version_1("192.0.2.1") + info)
     assert say(node.resp, SENDS_PROXY, info) == b""
-    poll(lambda: "sent no valid PROXY header" in node.log(), 30, "the warning")
+    poll(lambda: "sent no valid PROXY header" in node.log(), PATIENCE, "the warning")
 
 
 def test_an_address_from_a_header_has_no_rights_of_loopback(node):
@@ -325,7 +325,7 @@ def test_haproxy_and_nginx_learn_each_client_from_the_proxy(node, site, tmp_path
     with haproxy(tmp_path, secure, text), nginx(tmp_path, plain, servers):
         site.policy(proxy_protocol=version)
         site.register(site.name, plain, "HTTP", "/", "EVERY", 100)
-        poll(lambda: site.ask().status == 200, 30, "a passed health check")
+        poll(lambda: site.ask().status == 200, PATIENCE, "a passed health check")
         request = "GET / HTTP/1.1\r\nHost: {}\r\nX-Forwarded-For: 192.0.2.{}\r\n\r\n"
         requests = (request.format(site.name, number).encode() for number in (1, 1, 2, 1))
         bodies = re.findall(rb"192\.0\.2\.\d \d", say(node.proxy, SENDS_HEADERS, *requests))
@@ -333,7 +333,7 @@ def test_haproxy_and_nginx_learn_each_client_from_the_proxy(node, site, tmp_path
 
         site.route("-tcp", port=tcp)
         address, header = (HOST, tcp), version_2("192.0.2.3")
-        poll(lambda: ask(site, address).body == f"{HOST} 1".encode(), 30, "the port", OSError)
+        poll(lambda: ask(site, address).body == f"{HOST} 1".encode(), PATIENCE, "the port", OSError)
         assert ask(site, address, source=SENDS_PROXY, first=header).body == b"192.0.2.3 1"
         logged(node, route=f"{site.name}-tcp", protocol="TCP", address="192.0.2.3")
 
@@ -361,9 +361,9 @@ def test_the_access_log_names_the_instance_that_has_failed(node, site):
     site.register(site.name, closed)
     site.route("-tcp", port=tcp)
     failed = {"error": "unreachable", "instance": f"{HOST}:{closed}"}
-    poll(lambda: site.ask().status == 502, 30, "the instance")
+    poll(lambda: site.ask().status == 502, PATIENCE, "the instance")
     logged(node, route=site.name, **failed)
-    with poll(lambda: socket.create_connection((HOST, tcp)), 30, "the port", OSError):
+    with poll(lambda: socket.create_connection((HOST, tcp)), PATIENCE, "the port", OSError):
         logged(node, route=f"{site.name}-tcp", **failed)
 
 
@@ -400,15 +400,15 @@ def test_a_tls_listener_takes_the_header_first_and_a_full_disk_stops_no_request(
         header = version_1("192.0.2.1")
         return ask(site, (HOST, port), '/"', SENDS_PROXY, header, tls=trust, **headers).status
 
-    poll(lambda: ask_securely() == 200, 30, "a request with TLS", OSError)
-    poll(lambda: "drops lines of its access log" in node.log(), 30, "the warning")
+    poll(lambda: ask_securely() == 200, PATIENCE, "a request with TLS", OSError)
+    poll(lambda: "drops lines of its access log" in node.log(), PATIENCE, "the warning")
     os.unlink(log)
     assert ask_securely(referer='a" "b\xe4', user_agent="curl") == 200
     line = (
         r"192\.0\.2\.1 - - \[\d\d/\w{3}/\d{4}(:\d\d){3} \+0000\] "
         r'"GET /\\x22 HTTP/1\.1" 200 \d+ "a\\x22 \\x22b\\xE4" "curl"\n'
     )
-    poll(lambda: re.search(line, log.read_text()), 30, "the line", OSError)
+    poll(lambda: re.search(line, log.read_text()), PATIENCE, "the line", OSError)
 
 
 def test_a_client_certificate_keeps_what_the_header_has_said(start_cluster, sites, tmp_path):
@@ -417,14 +417,16 @@ def test_a_client_certificate_keeps_what_the_header_has_said(start_cluster, site
     node = start_cluster(nodes=1, options=options, proxy=True).nodes[0]
     site = sites(node)
     with socket.create_server((HOST, 0)) as service:
-        service.settimeout(30)
+        service.settimeout(SHORT_PATIENCE)
         site.register(site.name, service.getsockname()[1])
         site.policy(proxy_protocol="v1")
         (port,) = free_ports(1)
         site.route("-tcp", port=port, tls=True)
         node.terminate()
         start_with_client_certificates(node, tmp_path)
-        with poll(lambda: connect((HOST, port), SENDS_PROXY), 30, "the port", OSError) as plain:
+        with poll(
+            lambda: connect((HOST, port), SENDS_PROXY), PATIENCE, "the port", OSError
+        ) as plain:
             plain.sendall(version_1("192.0.2.1"))
             with client_context(tmp_path, "ann").wrap_socket(plain, server_hostname=HOST):
                 with service.accept()[0] as taken, taken.makefile("rb") as stream:

@@ -7,7 +7,7 @@ import socket
 import threading
 
 import pytest
-from _tap import poll
+from _tap import SHORT_PATIENCE, poll
 
 STALE = {"Age": "20", "ETag": '"1"'}
 
@@ -92,10 +92,10 @@ def test_clients_get_a_stale_response_while_one_request_validates_it(site, backe
     answer_with(backend, Cache_Control="max-age=10, stale-while-revalidate=1000", **STALE)
     site.ask()
     go = threading.Event()
-    backend.act = lambda handler: (go.wait(30), handler.answer(200, b"new"))
+    backend.act = lambda handler: (go.wait(SHORT_PATIENCE), handler.answer(200, b"new"))
     assert [site.ask(range="bytes=0-0").body for _ in range(3)] == [b"1"] * 3
     go.set()
-    poll(lambda: site.ask().body == b"new", 30, "the new response")
+    poll(lambda: site.ask().body == b"new", SHORT_PATIENCE, "the new response")
     assert [seen.headers["Range"] for seen in backend.seen] == [None, None]
 
 
@@ -121,7 +121,7 @@ def test_a_stale_response_replaces_an_error_if_allowed(site, backend, directives
 
 def test_a_response_from_before_a_write_is_not_stored(site, backend):
     go = threading.Event()
-    backend.act = lambda to: (to.command == "GET" and go.wait(30), to.answer())
+    backend.act = lambda to: (to.command == "GET" and go.wait(SHORT_PATIENCE), to.answer())
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         slow = pool.submit(site.ask)
         site.await_requests(1)
@@ -195,7 +195,7 @@ def test_a_replaced_response_counts_until_its_client_has_read_it(site, backend):
             client.sendall(request)
             poll(
                 lambda n=count: site.node.metric("asterias_proxy_cache_bytes") >= n * len(body),
-                30,
+                SHORT_PATIENCE,
                 "the charge for each unread response",
             )
 
@@ -210,4 +210,4 @@ def test_head_requests_do_not_keep_an_old_body_for_ever(site, backend):
         site.ask("HEAD", cache_control="no-cache")
         return site.ask().body == b"x"
 
-    poll(is_new, 30, "the new body")
+    poll(is_new, SHORT_PATIENCE, "the new body")

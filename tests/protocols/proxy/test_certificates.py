@@ -8,7 +8,7 @@ import pytest
 from _certificates import await_finding, get, listed, presented
 from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, told
 from _cluster import HOST, Cluster, free_ports, kill_together, run
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import TlsResp, certificate, openssl
 from _users import add_user, close, logged_in, operate, order, password_of
 
@@ -48,7 +48,7 @@ def await_choice(files, address, version=ssl.TLSVersion.MAXIMUM_SUPPORTED, hosts
     def chosen():
         return {host: presented(address, host, context)["subject"][0][0][1] for host in hosts}
 
-    poll(lambda: chosen() == hosts, 30, f"the choice {hosts}", OSError)
+    poll(lambda: chosen() == hosts, PATIENCE, f"the choice {hosts}", OSError)
 
 
 def test_sni_prefers_a_name_then_a_wildcard_then_the_default_then_the_node(start_cluster, files):
@@ -58,7 +58,7 @@ def test_sni_prefers_a_name_then_a_wildcard_then_the_default_then_the_node(start
     (node,) = cluster.nodes
     node.options += ["--tls-cert", str(crt), "--tls-key", str(key)]
     node.options += ["--proxy-listeners", f"web={address[1]} tls"]
-    node.resp_client = lambda timeout=30.0: TlsResp(node, files, timeout)
+    node.resp_client = lambda timeout=SHORT_PATIENCE: TlsResp(node, files, timeout)
     start_cluster(cluster)
 
     def change(*words):
@@ -100,7 +100,7 @@ def test_wrong_files_are_refused_and_no_reply_has_a_key(node, files, tmp_path):
     row = listed(node, "shop")
     assert (row["state"], row["hosts"]) == ("valid", ["shop.example", "www.shop.example"])
     expiry = "asterias_proxy_certificate_expires_seconds"
-    poll(lambda: node.metric(expiry) == row["not_after_ms"] // 1000, 30, "the metric")
+    poll(lambda: node.metric(expiry) == row["not_after_ms"] // 1000, PATIENCE, "the metric")
     shown = [str(row), node.log(), asterias(node, "certificate", "list")]
     shown += [asterias(node, "route", "export")]
     assert not [text for text in shown if secret_of(key) in text or "PRIVATE" in text]
@@ -164,7 +164,7 @@ def test_keys_are_encrypted_and_outlive_the_majority_and_a_restore(start_cluster
     asterias(first, "backup", tmp_path / "backups")
 
     saved = "asterias_names_saved_revision"
-    poll(lambda: last.metric(saved) == last.metric("asterias_names_revision"), 30, "the copy")
+    poll(lambda: last.metric(saved) == last.metric("asterias_names_revision"), PATIENCE, "the copy")
     kill_together(cluster.nodes)
     copy = (pathlib.Path(last.data) / "names").read_bytes()
     assert b"BEGIN CERTIFICATE" in copy and secret_of(files / "shop.key").encode() not in copy

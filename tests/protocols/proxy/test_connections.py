@@ -6,7 +6,7 @@ import grpc
 import pytest
 from _cluster import HOST, free_ports
 from _locks import surely
-from _tap import poll
+from _tap import SHORT_PATIENCE, poll
 from _tls import certificates
 
 
@@ -70,5 +70,5 @@ def test_clients_of_the_proxy_leave_the_node_its_descriptors(cluster, sites):
                 assert client.recv(12) in (b"HTTP/1.1 200", b"HTTP/1.1 503", b"")
         assert 0 < node.metric("asterias_proxy_connections") < 400
         assert surely(node, "SET", "k", 1) and surely(node, "GET", "k") == b"1"
-    poll(lambda: site.ask().status == 200, 30, "a request")
+    poll(lambda: site.ask().status == 200, SHORT_PATIENCE, "a request")
     assert "Too many open files" not in node.log()

@@ -11,7 +11,7 @@ import pytest
 from _cli import asterias
 from _cluster import HOST, fetch
 from _locks import code_of, surely
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 
 def at_once(count, action):
@@ -22,7 +22,7 @@ def at_once(count, action):
 def holding(backend):
     """The backend answers when the event is set."""
     go = threading.Event()
-    backend.act = lambda handler: (go.wait(30), handler.answer(200, backend.id.encode()))
+    backend.act = lambda to: (go.wait(SHORT_PATIENCE), to.answer(200, backend.id.encode()))
     return go
 
 
@@ -142,14 +142,18 @@ def test_an_instance_that_is_gone_fails_no_request_when_the_budget_is_spent(site
 
 def test_an_instance_with_a_full_backlog_is_tried_again(site):
     with socket.create_server((HOST, 0), backlog=0) as listener:
-        listener.settimeout(30)
+        listener.settimeout(SHORT_PATIENCE)
         site.register(site.name, listener.getsockname()[1])
         site.policy(connect_timeout="500ms", retries=10)
         counted = f'asterias_proxy_retries_total{{service="{site.name}"}} [1-9]'
         with concurrent.futures.ThreadPoolExecutor() as pool:
             with socket.create_connection(listener.getsockname()):
                 asked = pool.submit(site.ask)
-                poll(lambda: re.search(counted, fetch(site.node.http, "/metrics")), 30, "a retry")
+                poll(
+                    lambda: re.search(counted, fetch(site.node.http, "/metrics")),
+                    PATIENCE,
+                    "a retry",
+                )
             while not (accepted := listener.accept()[0]).recv(2**16):
                 accepted.close()
             with accepted:
@@ -171,7 +175,7 @@ def test_a_breaker_opens_closes_after_a_trial_and_obeys_an_operator(site):
     assert site.ask().status == 200 and site.stats()["breaker"] == "closed"
     assert gauge + "0" in fetch(site.node.http, "/metrics")
     site.rule("breaker", site.name, {"state": "open"})
-    poll(lambda: site.stats()["by_hand"], 5, "the breaker without a call")
+    poll(lambda: site.stats()["by_hand"], SHORT_PATIENCE, "the breaker without a call")
     assert site.ask().cause == "breaker-open"
     surely(site.node, "PROXY.DELETE", "breaker", site.name)
     site.settle()
@@ -193,7 +197,11 @@ def test_a_service_without_instances_leaves_no_state_behind(site):
     surely(site.node, "SERVICE.DEREGISTER", site.name, backend.id)
     site.settle()
     assert site.ask().cause == "no-instance"
-    poll(lambda: site.name.encode() not in surely(site.node, "PROXY.STATS", site.name), 30, "none")
+    poll(
+        lambda: site.name.encode() not in surely(site.node, "PROXY.STATS", site.name),
+        SHORT_PATIENCE,
+        "none",
+    )
 
 
 def test_the_refusal_of_an_upload_arrives_although_the_instance_resets(site):
@@ -224,7 +232,7 @@ def test_at_the_quota_a_rule_is_refused_and_can_be_deleted(cluster, sites):
     site.policy(timeout="1s")
     asterias(site.node, "keyspace", "set", "@names", "--bytes-max", "1")
     rules = (("PROXY.SET", "service", f"other{n}", "{}") for n in itertools.count())
-    poll(lambda: code_of(surely(site.node, *next(rules))) == "OOM", 30, "the refusal")
+    poll(lambda: code_of(surely(site.node, *next(rules))) == "OOM", PATIENCE, "the refusal")
     assert surely(site.node, "PROXY.DELETE", "service", site.name) == 1
 
 
@@ -243,7 +251,7 @@ def test_a_node_that_stops_finishes_its_requests(cluster, sites):
         held = pool.submit(site.ask)
         site.await_requests(1)
         stopped = pool.submit(site.node.terminate, 30)
-        poll(lambda: "stopping" in site.node.log(), 30, "the stop")
+        poll(lambda: "stopping" in site.node.log(), SHORT_PATIENCE, "the stop")
         go.set()
         assert (held.result().status, stopped.result()) == (200, 0)
 
@@ -264,12 +272,18 @@ def test_a_rate_holds_for_the_cluster_and_the_proxy_needs_no_majority(cluster, s
 
     # The nodes count by themselves while the keyspace of the limits is being created.
     tenants = (f"t{i}" for i in range(1000))
-    poll(lambda: admitted(next(tenants), 4 * cluster.nodes) == 6, 30, "one limit for all nodes")
+    poll(
+        lambda: admitted(next(tenants), 4 * cluster.nodes) == 6, PATIENCE, "one limit for all nodes"
+    )
     revision = first.metric("asterias_names_revision")
-    poll(lambda: first.metric("asterias_names_saved_revision") >= revision, 30, "the saved copy")
+    poll(
+        lambda: first.metric("asterias_names_saved_revision") >= revision,
+        PATIENCE,
+        "the saved copy",
+    )
     for node in (second, third, first):
         node.kill()
     first.start()
-    poll(first.status, 30, "the node")
-    poll(lambda: site.ask().status == 200, 30, "the route of the saved copy")
+    poll(first.status, PATIENCE, "the node")
+    poll(lambda: site.ask().status == 200, PATIENCE, "the route of the saved copy")
     assert admitted("alone", 9 * [first]) == 6

@@ -14,7 +14,7 @@ import socket
 import pytest
 from _background import Child
 from _cluster import HOST, free_ports
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
 CONFIG = """
@@ -90,7 +90,7 @@ def echo(handler):
 def requests_found(address, stream):
     """Returns what the service has seen of each request, up to the first that was refused."""
     received = b""
-    with socket.create_connection(address, 30) as client:
+    with socket.create_connection(address, SHORT_PATIENCE) as client:
         client.sendall(stream)
         with contextlib.suppress(OSError):  # the server may have closed already
             client.shutdown(socket.SHUT_WR)
@@ -112,7 +112,7 @@ def nginx(folder, backend):
     address = (HOST, free_ports(1)[0])
     (folder / "nginx.conf").write_text(CONFIG % (*address, HOST, backend.server_port))
     with Child([NGINX, "-e", "stderr", "-p", f"{folder}/", "-c", "nginx.conf"]):
-        poll(lambda: accepts(address), 30, "nginx")
+        poll(lambda: accepts(address), PATIENCE, "nginx")
         yield address
 
 

@@ -9,7 +9,7 @@ import pytest
 from _backend import read_all
 from _cluster import HOST, run
 from _http2 import Client, GrpcService, Service, frame
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import certificates
 
 pytestmark = pytest.mark.together
@@ -75,7 +75,7 @@ def test_uploads_take_a_share_of_the_budget_and_return_it(site):
         assert client.ask("POST", body=body).body == body
         assert client.h2.outbound_flow_control_window <= 2**20
         assert site.node.metric("asterias_proxy_upload_bytes") > 0
-    poll(lambda: site.node.metric("asterias_proxy_upload_bytes") == 0, 30, "the share")
+    poll(lambda: site.node.metric("asterias_proxy_upload_bytes") == 0, SHORT_PATIENCE, "the share")
 
 
 def test_a_request_is_translated_for_http1(site, client):
@@ -155,7 +155,7 @@ def test_an_unread_stream_holds_back_its_service_and_no_other_stream(site, clien
         assert client.ask().body == b"small"
     client.h2.reset_stream(large)
     client.flush()
-    assert sent.get(timeout=30) < 2**25
+    assert sent.get(timeout=SHORT_PATIENCE) < 2**25
 
 
 def test_each_stream_passes_the_interceptors(site, client):
@@ -204,7 +204,7 @@ def test_cancellations_are_spread_over_connections(service, client):
     peers = []
     for _ in range(101):
         stream = client.begin()
-        peers.append(arrived.get(timeout=30))
+        peers.append(arrived.get(timeout=SHORT_PATIENCE))
         client.h2.reset_stream(stream)
         client.flush()
     assert peers[0] is not peers[-1]
@@ -237,9 +237,9 @@ def test_each_call_of_a_channel_is_balanced(site, channel, behind):
 
 def test_deadline_and_cancellation_reach_the_service(site, channel, client, behind):
     call = channel.unary_unary("/S/Wait").future(b"", timeout=1000)
-    assert 900 < behind.events.get(timeout=30) < 1100
+    assert 900 < behind.events.get(timeout=SHORT_PATIENCE) < 1100
     call.cancel()
-    assert behind.events.get(timeout=30) is True
+    assert behind.events.get(timeout=SHORT_PATIENCE) is True
     # A service of gRPC would end the call by itself, so this one never answers.
     with Service() as silent:
         silent.acts = [lambda *_: None]
@@ -282,7 +282,11 @@ def test_tls_on_both_sides_and_a_shutdown_that_completes_the_open_calls(
         direct = [("grpc.enable_http_proxy", 0), ("grpc.initial_reconnect_backoff_ms", 100)]
         with grpc.secure_channel("{}:{}".format(*node.proxy), trust, direct) as channel:
             port = channel.unary_unary("/S/Port").future
-            poll(lambda: not port(b"", timeout=30, wait_for_ready=True).exception(), 30, "a route")
+            poll(
+                lambda: not port(b"", timeout=30, wait_for_ready=True).exception(),
+                PATIENCE,
+                "a route",
+            )
             context = ssl.create_default_context(cafile=tmp_path / "ca.crt")
             context.set_alpn_protocols(["h2", "http/1.1"])
             with site.connect() as plain, context.wrap_socket(plain, server_hostname=HOST) as tls:
@@ -298,5 +302,5 @@ def test_tls_on_both_sides_and_a_shutdown_that_completes_the_open_calls(
             words.put(b"after")
             words.put(None)
             assert list(answers) == [b"after"]
-        assert node.process.wait(30) == 0
+        assert node.process.wait(SHORT_PATIENCE) == 0
         node.start()

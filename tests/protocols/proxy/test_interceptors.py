@@ -9,7 +9,7 @@ from _cluster import fetch
 from _http import basic
 from _locks import surely
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import certificates
 
 
@@ -80,11 +80,15 @@ def test_a_wrong_rule_is_refused_by_name(node):
 
 def test_one_request_goes_to_the_origin_however_many_wait(site):
     backend, go = site.add(), threading.Event()
-    backend.act = lambda handler: (go.wait(30), handler.answer(200, b"x" * 300000, ETag='"1"'))
+    backend.act = lambda to: (go.wait(SHORT_PATIENCE), to.answer(200, b"x" * 300000, ETag='"1"'))
     site.route(cache="1h", cache_default="1h")
     with concurrent.futures.ThreadPoolExecutor(20) as pool:
         answers = [pool.submit(site.ask) for _ in range(20)]
-        poll(lambda: site.node.metric("asterias_proxy_connections") >= 20, 30, "the clients")
+        poll(
+            lambda: site.node.metric("asterias_proxy_connections") >= 20,
+            SHORT_PATIENCE,
+            "the clients",
+        )
         go.set()
         assert {len(answer.result().body) for answer in answers} == {300000}
     assert site.ask(if_none_match='"1"').status == 304 and "Age" in site.ask("HEAD").headers
@@ -96,7 +100,7 @@ def test_one_request_goes_to_the_origin_however_many_wait(site):
 
 def test_a_short_deadline_of_one_client_does_not_turn_the_cache_off(site):
     backend, go = site.add(), threading.Event()
-    backend.act = lambda handler: (go.wait(30), handler.answer())
+    backend.act = lambda handler: (go.wait(SHORT_PATIENCE), handler.answer())
     site.route(cache="1h", cache_default="1h")
     assert site.ask(asterias_timeout="50").status == 504
     go.set()
@@ -182,8 +186,8 @@ def test_both_sides_speak_tls_and_a_wrong_certificate_is_refused(start_cluster, 
     node.terminate()
     node.options = [*node.options, *own]
     node.start()
-    poll(node.status, 30, "the node")
+    poll(node.status, PATIENCE, "the node")
     trust = ssl.create_default_context(cafile=tmp_path / "ca.crt")
-    poll(lambda: site.ask(tls=trust).status == 200, 30, "a request with TLS")
+    poll(lambda: site.ask(tls=trust).status == 200, PATIENCE, "a request with TLS")
     assert site.ask("PUT", "/", b"x" * 500000, tls=trust).body == b"x" * 500000
     assert backend.seen[0].headers["X-Forwarded-Proto"] == "https"

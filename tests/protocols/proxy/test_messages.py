@@ -11,7 +11,7 @@ from _cluster import HOST, free_ports
 from _http import Http
 from _locks import surely
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 
 def test_a_request_arrives_with_what_only_the_proxy_may_say(site):
@@ -53,11 +53,11 @@ def test_a_response_is_streamed_and_its_break_is_seen(site):
 
     def stream(handler):
         handler.wfile.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\none\r\n")
-        go.wait(30)
+        go.wait(SHORT_PATIENCE)
         handler.raw()
 
     site.add().act = stream
-    client = http.client.HTTPConnection(*site.node.proxy, timeout=30)
+    client = http.client.HTTPConnection(*site.node.proxy, timeout=SHORT_PATIENCE)
     client.request("GET", "/", headers={"Host": site.name})
     response = client.getresponse()
     assert response.read(3) == b"one"
@@ -158,7 +158,9 @@ def test_a_tcp_route_carries_both_halves_to_their_ends(site):
         site.register(site.name, server.getsockname()[1])
         site.route("-tcp", port=port)
         connect = functools.partial(socket.create_connection, (HOST, port), 30)
-        with poll(connect, 30, "the port of the route", ignoring=ConnectionRefusedError) as client:
+        with poll(
+            connect, PATIENCE, "the port of the route", ignoring=ConnectionRefusedError
+        ) as client:
             client.sendall(data)
             client.shutdown(socket.SHUT_WR)
             assert read_all(client) == b"hello" + data[::-1]
@@ -188,7 +190,7 @@ def test_a_call_takes_the_same_way_from_every_door(site):
 
 def test_a_call_with_head_tells_the_length_of_the_body(site):
     backend = site.add()
-    client = http.client.HTTPConnection(*site.node.http, timeout=30)
+    client = http.client.HTTPConnection(*site.node.http, timeout=SHORT_PATIENCE)
     for method in ("HEAD", "GET"):
         client.request(method, f"/v1/call/{site.name}/")
         response = client.getresponse()

@@ -10,7 +10,6 @@ import struct
 import pika
 import pytest
 from _amqp import (
-    PATIENCE,
     Inbox,
     Wire,
     await_depth,
@@ -33,7 +32,7 @@ from _amqp import (
     until,
 )
 from _cluster import run
-from _tap import poll
+from _tap import PATIENCE, poll
 from pika import spec
 from pika.exceptions import ChannelClosedByBroker, NackError, UnroutableError
 

@@ -4,7 +4,6 @@ import itertools
 
 import pytest
 from _amqp import (
-    PATIENCE,
     Inbox,
     Wire,
     await_depth,
@@ -27,7 +26,7 @@ from _amqp import (
     serving_queues,
 )
 from _locks import code_of, fields, surely
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import close, logged_in
 from pika import spec
 
@@ -198,7 +197,7 @@ def test_narrow_rights_give_no_way_to_other_messages():
         close(cluster)
         with logged_in(node, "root") as root:
             root.call("ACL", "SETUSER", "sender", "on", ">pw", "+@all", "%W~secret", "~mine*")
-        with node.resp_client(30) as sender:
+        with node.resp_client() as sender:
             sender.call("AUTH", "sender", "pw")
             sender.call("QUEUE.PUT", "secret", "m")
             with pytest.raises(Exception, match="NOPERM"):

@@ -9,7 +9,6 @@ import pika
 import pytest
 from _amqp import (
     HEADER,
-    PATIENCE,
     Wire,
     await_depth,
     depth,
@@ -23,7 +22,7 @@ from _amqp import (
     put,
 )
 from _cluster import ROOT
-from _tap import poll
+from _tap import PATIENCE, poll
 from pika import spec
 
 SPECIFICATION = "/usr/share/amqp/specs/0-9-1-rabbit/amqp0-9-1.stripped.extended.xml"

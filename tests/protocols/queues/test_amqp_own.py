@@ -6,7 +6,6 @@ import json
 import pika
 import pytest
 from _amqp import (
-    PATIENCE,
     Inbox,
     await_depth,
     bound_queue,
@@ -25,7 +24,7 @@ from _amqp import (
 )
 from _locks import code_of, fields, surely
 from _secure import SecureCluster
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import client_context
 from _users import add_user, admit_by_certificate, close, order, password_of
 from pika.exceptions import (

@@ -7,6 +7,7 @@ import pytest
 from _cli import CHECK_FAILED, REFUSED, USAGE, line_of, printed, told
 from _locks import LONG, fields, surely
 from _resp import send
+from _tap import PATIENCE
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +49,7 @@ def test_a_message_that_cannot_be_printed_is_not_acknowledged(node):
     queue(node, "put", "b", "")
     with open("/dev/full", "wb") as full:
         line = line_of(node, "queue", "take", "b", "--ack", "--lease", "1h")
-        assert subprocess.run(line, stdout=full, timeout=60, check=False).returncode == 1
+        assert subprocess.run(line, stdout=full, timeout=PATIENCE, check=False).returncode == 1
     assert told(node, "queue", "describe", "b")["unacked"] == 1
 
 

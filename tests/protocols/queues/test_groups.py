@@ -4,7 +4,6 @@ import binascii
 
 import pytest
 from _amqp import (
-    PATIENCE,
     Inbox,
     await_depth,
     confirming,
@@ -19,7 +18,7 @@ from _amqp import (
 from _cli import asterias
 from _locks import code_of, fields, surely
 from _resp import encode, send
-from _tap import poll
+from _tap import PATIENCE, poll
 from protocols.queues import test_amqp, test_amqp_own
 
 # These cases of other files run here again. Their queues get random names, and so random groups.

@@ -10,7 +10,7 @@ import pytest
 from _cluster import fetch
 from _http import Http
 from _locks import LONG, surely
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, http_as
 
 
@@ -117,7 +117,7 @@ def test_operators_see_each_queue_and_its_troubles(cluster):
             findings = get(node, "why").ok()["findings"]
             return [one for one in findings if words in one["what"]]
 
-        return poll(found, 60, f"why says {words!r}")[0]
+        return poll(found, PATIENCE, f"why says {words!r}")[0]
 
     assert "{" not in fetch(node.http, "/metrics/queues")
     get(node, "why").ok()
@@ -142,7 +142,11 @@ def test_operators_see_each_queue_and_its_troubles(cluster):
 
     cluster.keyspace("set", "@queues", "--bytes-max", "1MiB")
     for size in (300_000, 20_000, 2000):  # `why` reports only a keyspace that is nearly full
-        poll(lambda n=size: put(node, "large", bytes(n)).status == 507, 60, "the quota is reached")
+        poll(
+            lambda n=size: put(node, "large", bytes(n)).status == 507,
+            PATIENCE,
+            "the quota is reached",
+        )
     advice = finding("reached its maximum size")["next"]
     assert "keyspace set @queues" in advice and "--evict" not in advice
 

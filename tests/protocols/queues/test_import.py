@@ -9,6 +9,7 @@ from _amqp import confirming, connect, refusal
 from _cli import CHECK_FAILED, REFUSED, USAGE
 from _cluster import fetch, run
 from _locks import fields, surely
+from _tap import LONG_PATIENCE, PATIENCE
 from _users import ROOT_PASSWORD, close, logged_in
 
 
@@ -23,7 +24,9 @@ def take_in(node, tmp_path):
         path = tmp_path / "export"
         text = definitions if isinstance(definitions, str) else json.dumps(definitions, indent=1)
         path.write_text(text, encoding="utf-8")
-        done = run("import", path, "--node", "%s:%d" % node.resp, "--json", *options, timeout=300)
+        done = run(
+            "import", path, "--node", "%s:%d" % node.resp, "--json", *options, timeout=LONG_PATIENCE
+        )
         assert done.returncode == code, done
         return json.loads(done.stdout)
 
@@ -247,4 +250,4 @@ def test_thousands_of_entries_with_more_values_than_one_document_may_have(node, 
     listed = run("queue", "list", "--prefix", "@many/", "--json", "--node", "%s:%d" % node.resp)
     found = [one["name"] for one in json.loads(listed.stdout)["queues"]]
     assert found == sorted(f"@many/{name}" for name in names)
-    assert fetch(node.http, "/metrics/queues?prefix=@many/", 60).count("_ready{") == 2500
+    assert fetch(node.http, "/metrics/queues?prefix=@many/", PATIENCE).count("_ready{") == 2500

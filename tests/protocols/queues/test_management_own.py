@@ -1,13 +1,13 @@
 """The management API and the commands for connections, where Asterias has no peer: several nodes
 and shards, long lists, and the defences of the HTTP port."""
 import pytest
-from _amqp import PATIENCE, await_depth, confirming, connect, new_name, new_queue, put
+from _amqp import await_depth, confirming, connect, new_name, new_queue, put
 from _cli import CHECK_FAILED, asterias, told
 from _cluster import Cluster
 from _locks import surely
 from _management import Api, quoted
 from _resp import encode
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, password_of
 from pika.exceptions import ConnectionClosedByBroker
 

@@ -14,6 +14,7 @@ from _background import Child
 from _cli import CHECK_FAILED, DONE, UNREACHABLE, USAGE, Background, line_of, told, unused_address
 from _locks import surely
 from _relay import Relay, Server
+from _tap import PATIENCE
 
 pytestmark = pytest.mark.together
 VALUE_BYTES_MAX = 64 * 1024
@@ -105,7 +106,7 @@ def test_the_end_finds_a_late_queue_and_those_that_are_only_counted(source, targ
             await_depth(old, first, 0)
             queues.append({"vhost": "/", "name": late})
             importer.terminate()
-            result = json.loads(importer.communicate(timeout=60)[0])
+            result = json.loads(importer.communicate(timeout=PATIENCE)[0])
     assert result["imported"] + result["waiting"] == 2
     assert "counts 1 queue more" in result["problems"][0]["reason"]
     assert [one["name"] for one in result["left_out"]] == ["shovel s"]
@@ -209,7 +210,7 @@ def test_a_kill_loses_nothing_and_duplicates_one_batch(source, target, old, new,
         put(old, name, body, message_id=body)
     with AckSwallower(source.amqp, 5) as relay:
         with Child(line_of(target, *words_for(relay.address, name))):
-            assert relay.has_stopped.wait(60)
+            assert relay.has_stopped.wait(PATIENCE)
     await_depth(old, name, 6)
     told(target, *words_for(source.amqp, name))
     assert ("".join(drain(new, name)), depth(old, name)) == (arrived, 0)
@@ -227,7 +228,7 @@ def test_follow_waits_for_the_last_consumer_and_for_room(source, target, old, ne
             await_depth(new, name, 2)
             assert [new.basic_get(name, auto_ack=True)[2].decode() for _ in pair] == pair
         run.terminate()
-        result = json.loads(run.communicate(timeout=60)[0])
+        result = json.loads(run.communicate(timeout=PATIENCE)[0])
     assert (run.returncode, result["imported"], result["caught_up"]) == (DONE, 4, True)
 
 

@@ -9,7 +9,6 @@ import os
 import pika
 import pytest
 from _amqp import (
-    PATIENCE,
     await_depth,
     bound_queue,
     confirming,
@@ -24,7 +23,7 @@ from _amqp import (
     refusal,
 )
 from _locks import fields, surely
-from _tap import poll
+from _tap import PATIENCE, poll
 from pika.exceptions import NackError, UnroutableError
 
 QUORUM = {"x-queue-type": "quorum"}

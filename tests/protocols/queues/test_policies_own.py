@@ -6,7 +6,6 @@ import json
 import pika
 import pytest
 from _amqp import (
-    PATIENCE,
     Inbox,
     await_depth,
     bound_queue,
@@ -22,7 +21,7 @@ from _amqp import (
 from _cli import CHECK_FAILED, USAGE, told
 from _locks import code_of, fields, surely
 from _resp import encode
-from _tap import poll
+from _tap import PATIENCE, poll
 
 MIB = 1024 * 1024
 

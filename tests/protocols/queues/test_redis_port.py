@@ -3,11 +3,11 @@ import pytest
 from _cli import asterias
 from _locks import code_of, fields, surely
 from _resp import encode, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 def soon(condition):
-    return poll(condition, 60, "the queues reach the state")
+    return poll(condition, PATIENCE, "the queues reach the state")
 
 
 def take(node, queue, *options):
@@ -77,7 +77,7 @@ def test_waiting_clients_get_one_message_each_also_over_a_change_of_leader(clust
     leader = cluster.leader("@queues")
     others = cluster.followers("@queues")
     assert take(leader, "q", "WAIT", 1) == []
-    clients = [node.resp_client(60) for node in 3 * others]
+    clients = [node.resp_client(PATIENCE) for node in 3 * others]
     for client in clients:
         client.send(encode("QUEUE.TAKE", "q", "WAIT", 0))
     assert soon(lambda: all(b"blocked_clients:3" in surely(n, "INFO", "clients") for n in others))

@@ -12,7 +12,7 @@ import _jobs
 import pytest
 import redis
 import rq
-from _tap import poll
+from _tap import PATIENCE, poll
 
 STEPS = 20  # the least number of steps before the kill, and again after it
 HOUR = 3600
@@ -35,7 +35,7 @@ def steps(cluster):
 
 
 def connect(node):
-    return redis.Redis(*node.resp, socket_timeout=60)
+    return redis.Redis(*node.resp, socket_timeout=PATIENCE)
 
 
 def test_two_rq_workers_run_each_job_once_and_keep_its_result_or_exception(cluster, steps):
@@ -43,12 +43,16 @@ def test_two_rq_workers_run_each_job_once_and_keep_its_result_or_exception(clust
     client = connect(survivors[0])
     queue, jobs = rq.Queue(connection=client), []
     with _jobs.worker(survivors[0]) as one, _jobs.worker(survivors[1]) as other:
-        poll(lambda: rq.Worker.count(client) == 2, 60, "the workers register")
+        poll(lambda: rq.Worker.count(client) == 2, PATIENCE, "the workers register")
         for step in steps:
             jobs.append(queue.enqueue(_jobs.divide, 10**6, step))
-            poll(lambda: queue.count < 5, 60, "the workers take jobs")
-        poll(lambda: queue.finished_job_registry.count == len(jobs) - 1, 60, "all jobs end")
-        poll(lambda: queue.failed_job_registry.get_job_ids() == [jobs[0].id], 60, "one job fails")
+            poll(lambda: queue.count < 5, PATIENCE, "the workers take jobs")
+        poll(lambda: queue.finished_job_registry.count == len(jobs) - 1, PATIENCE, "all jobs end")
+        poll(
+            lambda: queue.failed_job_registry.get_job_ids() == [jobs[0].id],
+            PATIENCE,
+            "one job fails",
+        )
         assert (one.poll(), other.poll()) == (None, None)
     assert [job.return_value() for job in jobs[1:]] == [10**6 // n for n in range(1, len(jobs))]
     assert client.hgetall("runs") == {b"%d" % n: b"1" for n in range(len(jobs))}

@@ -6,7 +6,7 @@ import redis
 from _cluster import run
 from _redis_server import redis_server
 from _resp import Resp, encode
-from _tap import poll
+from _tap import PATIENCE, poll
 
 
 class Resp3(Resp):
@@ -100,7 +100,11 @@ def test_every_way_to_read_is_tracked(node, reads):
 def test_notifications_can_be_set_for_all_nodes(node):
     run("config", "set", "notify-keyspace-events", "Ex", "--node", "%s:%d" % node.http, code=0)
     with node.resp_client() as client:
-        poll(lambda: client.call("CONFIG", "GET", "notify-*")[1] == b"xE", 20, "the node has it")
+        poll(
+            lambda: client.call("CONFIG", "GET", "notify-*")[1] == b"xE",
+            PATIENCE,
+            "the node has it",
+        )
 
 
 COMMANDS = """
@@ -130,7 +134,7 @@ def notifications(listening, writing):
     def heard(seconds):
         return subscriber.get_message(ignore_subscribe_messages=True, timeout=seconds) or {}
 
-    poll(lambda: writer.set("ready", 1) and heard(0.1), 20, "notifications come")
+    poll(lambda: writer.set("ready", 1) and heard(0.1), PATIENCE, "notifications come")
     writer.set("begin", 1)
     with Resp(writing) as client:
         for command in COMMANDS.strip().replace("\n", "|").split("|"):

@@ -14,7 +14,7 @@ import redis
 from _background import beside, counts_until
 from _cluster import run
 from _resp import Error, pipeline
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
@@ -50,7 +50,9 @@ class Repeater:
                 self.repeats += 1
                 time.sleep(min(PAUSE_MAX, PAUSE_MIN * 2**retry * random.uniform(1, 2)))
             connect = functools.partial(self.node.resp_client, 20)
-            self.connection = self.connection or poll(connect, 60, "a connection", ignoring=OSError)
+            self.connection = self.connection or poll(
+                connect, PATIENCE, "a connection", ignoring=OSError
+            )
             try:
                 replies = pipeline(self.connection, *commands)
             except OSError:
@@ -85,7 +87,7 @@ def counting(name, nodes, counters=20, padding=""):
 def check_counters(node, replies):
     """Each counter has the value that its last reply implies."""
     names, outcomes = list(replies), collections.Counter()
-    with node.resp_client(30) as client:
+    with node.resp_client() as client:
         parts = [client.call("MGET", *names[at : at + 1000]) for at in range(0, len(names), 1000)]
     for name, value in zip(names, itertools.chain(*parts)):
         reply = replies[name]
@@ -108,7 +110,7 @@ def transfer_leadership(cluster):
         run("replica", "transfer", *order, "--timeout", 10)
         return cluster.leader() is not before
 
-    poll(transferred, 60, "another leader")
+    poll(transferred, PATIENCE, "another leader")
 
 
 @contextlib.contextmanager
@@ -120,7 +122,7 @@ def stopped(cluster, nodes):
     finally:
         for node in nodes:
             node.carry_on()
-    cluster.wait_ready(60)
+    cluster.wait_ready()
 
 
 @pytest.mark.parametrize(
@@ -146,17 +148,17 @@ def test_no_write_counts_twice_while_a_stopped_leader_is_replaced(cluster):
         leader = cluster.leader()
         with counting(f"elected{i}", cluster.followers()) as clients, stopped(cluster, [leader]):
             cluster.leader()
-            poll(lambda: any(one.repeats + one.skipped for one in clients), 30, "a refusal")
+            poll(lambda: any(one.repeats + one.skipped for one in clients), PATIENCE, "a refusal")
 
 
 def test_no_write_counts_twice_while_both_followers_are_stopped(cluster):
     with counting("alone", [cluster.leader()]) as (client,), stopped(cluster, cluster.followers()):
-        poll(lambda: client.repeats, 30, "a repeated pipeline")
+        poll(lambda: client.repeats, PATIENCE, "a repeated pipeline")
 
 
 def test_a_pipeline_of_50000_large_writes_that_return_old_values_gets_all_replies(start_cluster):
     values = [b"%d" % i + 1000 * b"x" for i in range(50000)]
-    client = redis.Redis(*start_cluster().nodes[0].resp, socket_timeout=60)
+    client = redis.Redis(*start_cluster().nodes[0].resp, socket_timeout=PATIENCE)
     with client.pipeline(transaction=False) as commands:
         for value in values:
             commands.set("k", value, get=True)

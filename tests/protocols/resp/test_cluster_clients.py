@@ -7,7 +7,7 @@ import redis
 from _cluster import run
 from _replicas import change_replica
 from _resp import Resp, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 STILL = ["--balance", "off"]
 
@@ -24,7 +24,7 @@ def primaries(node):
 
 def await_redirect(node, leader):
     moved = "MOVED 12182 {}:{}".format(*leader.slots_address())
-    poll(lambda: str(call(node.slots_address(), "GET", "foo")) == moved, 60, moved)
+    poll(lambda: str(call(node.slots_address(), "GET", "foo")) == moved, PATIENCE, moved)
 
 
 @pytest.mark.cluster(nodes=1)
@@ -42,7 +42,7 @@ def test_without_the_setting_the_node_is_no_cluster(cluster):
 def test_all_replies_name_the_leader_and_only_its_port_redirects(cluster):
     leader, follower = cluster.leader(), cluster.followers()[0]
     await_redirect(follower, leader)
-    poll(lambda: primaries(follower) == {(0, 16383): leader.slots_address()}, 60, "the slots")
+    poll(lambda: primaries(follower) == {(0, 16383): leader.slots_address()}, PATIENCE, "the slots")
     client = redis.RedisCluster(*follower.resp)
     assert [(one.host, one.port) for one in client.get_primaries()] == [leader.slots_address()]
     nodes = client.cluster_nodes()
@@ -62,12 +62,12 @@ def test_all_replies_name_the_leader_and_only_its_port_redirects(cluster):
     assert (client.dbsize(), sorted(client.scan_iter())) == (2, [b"cart:1", b"foo"])
     assert call(follower.resp, "GET", "foo") == b"1"
     assert call(follower.slots_address(), "GET", "cart:1") == b"1"
-    with Resp(follower.slots_address(), 30) as reader:
+    with Resp(follower.slots_address()) as reader:
         assert reader.call("READONLY") == reader.call("ASKING") == "OK"
         assert reader.call("GET", "foo") == b"1"
         assert b"redis_mode:cluster" in reader.call("INFO", "server")
     words = ["redis-cli", "-c", "-p", str(follower.slots_address()[1]), "INCR", "foo"]
-    assert subprocess.run(words, capture_output=True, timeout=60, check=True).stdout == b"2\n"
+    assert subprocess.run(words, capture_output=True, timeout=PATIENCE, check=True).stdout == b"2\n"
 
 
 @pytest.mark.cluster(slots=True, options=STILL)
@@ -78,8 +78,12 @@ def test_clients_are_sent_to_a_new_leader_and_never_to_a_dead_one(cluster):
 
     heir.kill()
     for node in (old, third):
-        poll(lambda n=node: heir.slots_address() not in primaries(n).values(), 60, "another one")
-    leader = cluster.leader(seconds=60)
+        poll(
+            lambda n=node: heir.slots_address() not in primaries(n).values(),
+            PATIENCE,
+            "another one",
+        )
+    leader = cluster.leader()
     await_redirect(third if leader is old else old, leader)
     assert b"slave,fail" in call(leader.resp, "CLUSTER", "NODES")
     assert len(call(leader.resp, "CLUSTER", "SLOTS")[0]) == 4

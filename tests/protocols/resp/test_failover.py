@@ -4,7 +4,7 @@ import pytest
 import redis
 from _cluster import Cluster, run
 from _resp import Closed, Resp, pipeline, refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 from redis.sentinel import MasterNotFoundError, Sentinel
 
 pytestmark = pytest.mark.together
@@ -35,12 +35,12 @@ def test_wait_and_role_count_the_other_replicas(three):
     with node.resp_client() as client:
         assert pipeline(client, ["SET", "k", 1], ["WAIT", 2, 0]) == ["OK", 2]
         assert pipeline(client, ["MSET", "k", 2, "cart:k", 2], ["WAITAOF", 1, 2, 0])[1] == [1, 2]
-        poll(lambda: client.call("WAIT", 3, 20) == 2, 30, "the count at the timeout")
+        poll(lambda: client.call("WAIT", 3, 20) == 2, PATIENCE, "the count at the timeout")
         assert refusal(client, "WAIT", 1, -1) == "ERR timeout is negative"
         assert client.call("ROLE")[0] == b"master"
-        replicas = poll(lambda: client.call("ROLE")[2], 30, "the replicas")
+        replicas = poll(lambda: client.call("ROLE")[2], PATIENCE, "the replicas")
     assert {int(one[1]) for one in replicas} == {n.resp[1] for n in three.nodes if n is not node}
-    poll(lambda: b"connected_slaves:2" in node.call("INFO", "replication"), 30, "INFO")
+    poll(lambda: b"connected_slaves:2" in node.call("INFO", "replication"), PATIENCE, "INFO")
 
 
 def test_a_repeated_transaction_takes_effect_once(three):
@@ -93,7 +93,9 @@ def test_all_sentinels_name_the_leader_and_each_other(three):
     leader = three.leader()
     for node in three.nodes:
         for address in node.resp, node.sentinel_address():
-            poll(lambda: master_at(address) == leader.resp, 30, "the leader", ignoring=OSError)
+            poll(
+                lambda: master_at(address) == leader.resp, PATIENCE, "the leader", ignoring=OSError
+            )
     first, *others = three.nodes
     sentinel = redis.Redis(*first.sentinel_address())
     known = {(one["ip"], one["port"]) for one in sentinel.sentinel_sentinels(NAME)}
@@ -127,20 +129,22 @@ def test_redis_py_follows_the_master_until_the_majority_is_lost(three):
     sentinel = Sentinel([node.sentinel_address() for node in three.nodes], socket_timeout=10)
     client, (witness, second) = sentinel.master_for(NAME), three.followers()
     leader = three.leader()
-    poll(lambda: master_at(witness.resp) == leader.resp, 30, "the leader")
+    poll(lambda: master_at(witness.resp) == leader.resp, PATIENCE, "the leader")
     assert client.set("paid", "yes") and sentinel.slave_for(NAME).get("paid") == b"yes"
-    with Resp(witness.sentinel_address(), 30) as listener:
+    with Resp(witness.sentinel_address()) as listener:
         listener.call("SUBSCRIBE", "+switch-master")
         leader.kill()
         old = "{} {} {} ".format(NAME, *leader.resp)
         assert listener.reply()[2].decode().startswith(old)
-    poll(lambda: client.get("paid") == b"yes", 30, "a read", ignoring=redis.RedisError)
+    poll(lambda: client.get("paid") == b"yes", PATIENCE, "a read", ignoring=redis.RedisError)
     with witness.resp_client() as raw:
-        poll(lambda: pipeline(raw, ["SET", "k", 3])[0] == "OK", 30, "a write")
-        poll(lambda: raw.call("WAIT", 1, 0) and raw.call("WAIT", 2, 20) == 1, 30, "one replica")
+        poll(lambda: pipeline(raw, ["SET", "k", 3])[0] == "OK", PATIENCE, "a write")
+        poll(
+            lambda: raw.call("WAIT", 1, 0) and raw.call("WAIT", 2, 20) == 1, PATIENCE, "one replica"
+        )
 
     second.kill()
-    poll(lambda: master_at(witness.resp) is None, 30, "no master")
+    poll(lambda: master_at(witness.resp) is None, PATIENCE, "no master")
     with pytest.raises(MasterNotFoundError):
         sentinel.discover_master(NAME)
     witness.call("CONFIG", "SET", "command-timeout", "100ms")

@@ -6,7 +6,7 @@ import pytest
 from _cluster import run
 from _idle import PING, Idle, allow_descriptors, pss, refusal
 from _resp import Error, Resp, encode
-from _tap import poll
+from _tap import SHORT_PATIENCE, poll
 from _tls import TlsResp, certificate
 from _users import configure_users
 
@@ -65,7 +65,7 @@ def test_idle_connections_hold_little_memory_and_delay_no_client(node):
         assert node.status(10.0) is not None, "HTTP does not answer"
         assert links.lost() == 0, "lost connections"
     with node.resp_client() as client:
-        poll(lambda: clients_of(client.call)[1] == 1, 20, "all of them are gone")
+        poll(lambda: clients_of(client.call)[1] == 1, SHORT_PATIENCE, "all of them are gone")
 
 
 def test_idle_tls_connections_hold_little_memory_and_delay_no_handshake(cluster):
@@ -75,7 +75,7 @@ def test_idle_tls_connections_hold_little_memory_and_delay_no_handshake(cluster)
     node.terminate()
     node.options = [*node.options, "--tls-cert", f"{files}/node.crt"]
     node.options += ["--tls-key", f"{files}/node.key"]
-    node.resp_client = lambda timeout=10.0: TlsResp(node, files, timeout)
+    node.resp_client = lambda timeout=SHORT_PATIENCE: TlsResp(node, files, timeout)
     cluster.revive(node)
     with Idle(node.resp, ssl.create_default_context(cafile=f"{files}/ca.crt")) as links:
         held(node, links, SEALED, SEALED_MAX)
@@ -92,7 +92,7 @@ def test_only_authenticated_connections_may_stay_idle(cluster, node):
     cluster.revive(node)
     greeting = {"hello": encode("AUTH", "secret") + PING, "answer": b"+OK\r\n+PONG\r\n"}
     # One at a time: a busy machine must not make one of them late.
-    with Idle(node.resp, at_once=1, **greeting) as links, Resp(node.resp, 30) as stranger:
+    with Idle(node.resp, at_once=1, **greeting) as links, Resp(node.resp) as stranger:
         links.open(USERS)
         assert (len(links.held), links.refused) == (USERS, []), "held, refused"
         assert stranger.at_end(), "a stranger was told something"
@@ -115,7 +115,11 @@ def test_a_node_with_few_descriptors_reports_and_enforces_its_limit(cluster):
         with node.resp_client() as client:
             most = clients_of(client.call)[0]
         assert 100 < most < 1_000, f"maxclients is {most} with 1,000 descriptors"
-        poll(lambda: f"maxclients is {most}, not" in node.log(), 30, "the log tells of it")
+        poll(
+            lambda: f"maxclients is {most}, not" in node.log(),
+            SHORT_PATIENCE,
+            "the log tells of it",
+        )
         links.open(most)
         assert (len(links.held), links.refused) == (most, []), "held, refused"
         assert refusal(node.resp) == TOO_MANY, "one more"
@@ -126,7 +130,12 @@ def test_a_node_with_few_descriptors_reports_and_enforces_its_limit(cluster):
         first.socket.sendall(PING)
         assert first.socket.recv(100) == b"+PONG\r\n"
         links.held.pop(first.number).socket.close()
-        poll(lambda: node.call("PING") == "PONG", 20, "another one is let in", (OSError, Error))
+        poll(
+            lambda: node.call("PING") == "PONG",
+            SHORT_PATIENCE,
+            "another one is let in",
+            (OSError, Error),
+        )
     cluster.expect_serving()
 
 

@@ -3,7 +3,7 @@ import pytest
 import redis
 from _cluster import fetch
 from _redis8 import has_code
-from _tap import poll
+from _tap import PATIENCE, poll
 
 # On a busy machine, the largest commands may take longer than the default limit.
 pytestmark = [pytest.mark.cluster(options=["--command-timeout", "50s"]), pytest.mark.long]
@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.cluster(options=["--command-timeout", "50s"]), pytest.
 
 @pytest.fixture
 def client(cluster):
-    return redis.Redis(*cluster.followers()[0].resp, socket_timeout=60)
+    return redis.Redis(*cluster.followers()[0].resp, socket_timeout=PATIENCE)
 
 
 def counted_bytes(cluster):
@@ -27,7 +27,7 @@ def push(client, key, count):
 
 def test_a_command_on_another_key_overtakes_long_commands(cluster):
     node = cluster.followers()[0]
-    other = redis.Redis(*node.resp, socket_timeout=60)
+    other = redis.Redis(*node.resp, socket_timeout=PATIENCE)
     push(other, "q", 200_000)
     busy = other.connection_pool.get_connection("")
     commands = [("LREM", "q", 1, "absent")] * 20 + [("INCR", "n")]
@@ -59,14 +59,16 @@ def test_a_cache_counts_a_large_element_once_and_evicts_nothing_below_its_limit(
     cluster.keyspace("set", "default", "--bytes-max", "64MiB", "--evict")
     client.lpush("q", "x" * 1_000_000)
     assert 1_000_000 < client.memory_usage("q") < 1_100_000
-    poll(lambda: 1_000_000 < counted_bytes(cluster) < 1_100_000, 20, "the size of the keyspace")
+    poll(
+        lambda: 1_000_000 < counted_bytes(cluster) < 1_100_000, PATIENCE, "the size of the keyspace"
+    )
     assert client.exists("a", "b", "q") == 3
 
 
 def test_a_full_keyspace_blocks_no_operator_and_a_refused_request_succeeds_later(cluster, client):
     client.mset({f"key{i}": "v" * 1000 for i in range(200)} | {"cart:1": "v"})
     cluster.keyspace("set", "default", "--bytes-max", "100KiB", "--no-evict")
-    poll(lambda: counted_bytes(cluster), 20, "the size of the keyspace")
+    poll(lambda: counted_bytes(cluster), PATIENCE, "the size of the keyspace")
 
     def request():
         both = client.pipeline(transaction=False)

@@ -8,6 +8,7 @@ from typing import Any
 from _cluster import Cluster, Node
 from _locks import fields, surely
 from _resp import Error, pipeline
+from _tap import PATIENCE
 
 Words = list[Any]
 
@@ -110,7 +111,7 @@ def test_no_command_meets_an_internal_error(cluster: Cluster) -> None:
     names = [name for name in rows if rows[name]["group"] in GROUPS and "asterias" not in name]
     assert {rows[name]["group"] for name in names} == GROUPS
     broken = []
-    with first.resp_client(60) as one, cluster.nodes[1].resp_client(60) as other:
+    with first.resp_client(PATIENCE) as one, cluster.nodes[1].resp_client(PATIENCE) as other:
         for name in sorted(names, key=lambda name: name.endswith(LAST)):
             parts = [fields(part) for part in rows[name].get("arguments", [])]
             for client in (one, other):

@@ -7,7 +7,7 @@ import redis
 from _cluster import Cluster, run
 from _redis8 import has_code
 from _resp import Resp
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import configure_users, write_users
 
 SECRET, OTHER = "correct horse", "battery staple"
@@ -54,20 +54,20 @@ def test_only_small_requests_are_read_before_the_login(node):
 def test_sighup_reloads_the_users_unless_the_file_is_wrong_and_no_secret_is_shown(node):
     write_users(node.file, {"default": OTHER})
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: cli(node, "-a", OTHER, "ping") == "PONG", 20, "the new password")
+    poll(lambda: cli(node, "-a", OTHER, "ping") == "PONG", PATIENCE, "the new password")
     assert "WRONGPASS" in cli(node, "-a", SECRET, "ping")
     shown = run("config", "--config", node.file).stdout
     assert "default" in shown.splitlines()[-1]
 
     node.file.write_text('[users]\ndefault = "plain"\n')
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: "nothing was changed" in node.log(), 20, "the error in the log")
+    poll(lambda: "nothing was changed" in node.log(), PATIENCE, "the error in the log")
     assert cli(node, "-a", OTHER, "ping") == "PONG" and "plain" not in node.log()
     # A file that is empty, or was cut off before its users, must not open the port.
     for count, text in enumerate(("", "[users]\n", "insecure = true\n"), 1):
         node.file.write_text(text)
         node.process.send_signal(signal.SIGHUP)
-        poll(lambda: node.log().count(" is empty") == count, 20, "the error in the log")
+        poll(lambda: node.log().count(" is empty") == count, PATIENCE, "the error in the log")
         assert "NOAUTH" in cli(node, "get", "k")
 
     client = redis.Redis(*node.resp, password=OTHER)

@@ -8,7 +8,7 @@ import pytest
 from _modes import create
 from _rdb import FAR, LARGE, MANY, SAMPLE, fill, redis, transfer
 from _resp import encode, pipeline, refusal, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.together
 
@@ -58,7 +58,7 @@ def ours(cluster):
 
 def download(address, file, option="--rdb"):
     command = ["redis-cli", "-h", address[0], "-p", str(address[1]), option, file]
-    subprocess.run(command, check=True, capture_output=True, timeout=60)
+    subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
     return file
 
 
@@ -113,7 +113,7 @@ def test_the_file_has_each_transaction_over_groups_whole_or_not_at_all(cluster, 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         counting = pool.submit(count)
         try:
-            poll(lambda: send(ours, [("GET", "a")])[0], 30, "the first transaction")
+            poll(lambda: send(ours, [("GET", "a")])[0], PATIENCE, "the first transaction")
             files = [download(ours, tmp_path / f"{number}.rdb") for number in range(3)]
         finally:
             done.set()
@@ -135,7 +135,7 @@ def test_a_client_that_does_not_read_holds_little_memory_and_no_other_client(clu
             (line,) = [one for one in other.call("CLIENT", "LIST").split(b"\n") if b"=sync" in one]
             return int(line.split(b" omem=")[1].split()[0])
 
-        poll(lambda: unsent() > 2**20, 30, "a full connection", ignoring=ValueError)
+        poll(lambda: unsent() > 2**20, PATIENCE, "a full connection", ignoring=ValueError)
         assert other.call("FLUSHALL") == "OK"
         assert unsent() < 4 * 2**20
         received = slow.socket.makefile("rb").read()

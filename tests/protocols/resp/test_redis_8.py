@@ -2,7 +2,7 @@
 import pytest
 from _redis_8_replies import WAYS, check_replies
 from _resp import encode, refusal
-from _tap import poll
+from _tap import SHORT_PATIENCE, poll
 
 pytestmark = pytest.mark.together
 
@@ -29,7 +29,11 @@ def test_a_waiting_reader_claims_an_entry_that_becomes_idle_or_is_returned(node)
         ((_, [(entry, _, idle_ms, deliveries)]),) = waiter.call(*read, 50, "STREAMS", "work", ">")
         assert (entry, deliveries) == (b"1-0", 1) and idle_ms >= 50
         waiter.send(encode(*read, 3_600_000, "STREAMS", "work", ">"))
-        poll(lambda: b"blocked_clients:1" in client.call("INFO", "clients"), 30, "the wait")
+        poll(
+            lambda: b"blocked_clients:1" in client.call("INFO", "clients"),
+            SHORT_PATIENCE,
+            "the wait",
+        )
         assert client.call("XNACK", "work", "g", "FAIL", "IDS", 1, 1) == 1
         assert waiter.reply()[0][1][0][::3] == [b"1-0", 2]
 
@@ -57,7 +61,7 @@ def test_the_new_commands_have_the_events_of_redis(node):
                 pass
             return heard
 
-        poll(hears_of_a_write, 30, "the first event")
+        poll(hears_of_a_write, SHORT_PATIENCE, "the first event")
         client.call("SET", "told", 2, "IFEQ", 1, "EX", 100)
         client.call("INCREX", "told", "PERSIST")
         client.call("MSETEX", 1, "told", 5)

@@ -11,7 +11,7 @@ import redis
 from _background import Child
 from _cluster import run
 from _resp import encode
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 pytestmark = pytest.mark.together
 
@@ -52,14 +52,14 @@ def running_cli(node, *words, stdout=subprocess.PIPE, **keywords):
 def read_until(descriptor, is_enough):
     seen = b""
     while not is_enough(seen):
-        data = select.select([descriptor], [], [], 20)[0] and os.read(descriptor, 65536)
+        data = select.select([descriptor], [], [], SHORT_PATIENCE)[0] and os.read(descriptor, 65536)
         assert data, f"the output ends with {seen!r}"
         seen += data
     return seen
 
 
 def library(node, **options):
-    return redis.Redis(*node.resp, socket_timeout=20, **options)
+    return redis.Redis(*node.resp, socket_timeout=SHORT_PATIENCE, **options)
 
 
 def refusal(call, *arguments):
@@ -158,9 +158,13 @@ def test_redis_cli_measures_the_latency(node):
 @pytest.mark.parametrize("version", ["-2", "-3"])
 def test_redis_cli_receives_what_is_published_on_another_node(node, other, version):
     with running_cli(node, version, "subscribe", "cli") as process:
-        poll(lambda: cli(other, "publish", "cli", "hello") == "1", 10, "a subscriber")
+        poll(lambda: cli(other, "publish", "cli", "hello") == "1", PATIENCE, "a subscriber")
         assert b"hello" in [process.stdout.readline() for _ in range(6)][-1]
-    poll(lambda: cli(other, "publish", "cli", "x") == "0", 10, "the end of the subscription")
+    poll(
+        lambda: cli(other, "publish", "cli", "x") == "0",
+        SHORT_PATIENCE,
+        "the end of the subscription",
+    )
 
 
 def test_python_sets_keys_with_every_option(node, other):
@@ -180,7 +184,7 @@ def test_a_key_expires_on_every_node(cluster, node):
     assert (r.expire("e", 50), r.persist("e"), r.persist("e")) == (True, True, False)
     assert r.ttl("e") == -1
     assert r.pexpire("e", 100)
-    poll(lambda: r.get("e") is None, 10, "expiry")
+    poll(lambda: r.get("e") is None, SHORT_PATIENCE, "expiry")
     for each in map(library, cluster.nodes):
         assert (each.get("e"), each.exists("e")) == (None, 0)
     assert not r.expire("e", 10)
@@ -242,7 +246,7 @@ def test_a_subscriber_receives_in_order_what_is_published_on_any_node(cluster):
             assert library(node).get("told") == b"tx"
             channels.unsubscribe()
             patterns.punsubscribe()
-        poll(lambda: r.publish("news", "x") == 0, 10, "the end of the subscriptions")
+        poll(lambda: r.publish("news", "x") == 0, SHORT_PATIENCE, "the end of the subscriptions")
 
 
 def test_python_uses_strings_and_counters(cluster):
@@ -303,7 +307,7 @@ def test_a_keyspace_is_a_group_of_its_own_and_commands_span_keyspaces(cluster, n
     r, before = library(node), applied("orders")
     for i in range(10):
         r.set(f"orders:{i}", "1")
-    poll(lambda: applied("orders") >= before + 10, 10, "ten entries in the group of orders")
+    poll(lambda: applied("orders") >= before + 10, PATIENCE, "ten entries in the group of orders")
     before = applied("default")
     assert r.mget("orders:0", "orders:9") == [b"1", b"1"]
     assert applied("default") == before

@@ -6,7 +6,7 @@ import _redis8
 import pytest
 from _drawn import ANY_KEY, TYPES, Draw, names
 from _replies import Client, Step
-from _tap import Failure, poll, shorten
+from _tap import SHORT_PATIENCE, Failure, poll, shorten
 
 pytestmark = pytest.mark.together
 
@@ -65,7 +65,7 @@ class Comparison:
         self.start_over()
 
     def start_over(self):
-        poll(lambda: self.ours[0].ask(b"flushall") == b"+OK", 30, "FLUSHALL")
+        poll(lambda: self.ours[0].ask(b"flushall") == b"+OK", SHORT_PATIENCE, "FLUSHALL")
         self.theirs[0].ask(b"flushall")
         self.groups = self.cluster.groups()  # with their leaders
 
@@ -154,7 +154,7 @@ class Comparison:
     def expire(self, key):
         self.send([[[b"pexpire", key, b"1"]]])
         for server in (self.ours[0], self.theirs[0]):
-            poll(lambda: server.ask(b"exists", key) == b":0", 10, f"the end of {key}")
+            poll(lambda: server.ask(b"exists", key) == b":0", SHORT_PATIENCE, f"the end of {key}")
 
     def scan(self, key):
         """Scans a collection in parts, each through another node."""
@@ -272,7 +272,9 @@ def queues(client):
 
 def wait_blocked(client, count):
     line = b"\r\nblocked_clients:%d\r\n" % count
-    poll(lambda: line in client.ask(b"info", b"clients"), 10, f"{count} blocked clients")
+    poll(
+        lambda: line in client.ask(b"info", b"clients"), SHORT_PATIENCE, f"{count} blocked clients"
+    )
 
 
 # Each story takes a function that connects to a node by its index, and yields what it receives.
@@ -325,7 +327,7 @@ def unblocked(connect):
             yield admin.ask(*unblock)
             waiter.post([waiting.split()])
             wait_blocked(admin, 1)
-            poll(lambda: admin.ask(*unblock) == b":1", 10, "CLIENT UNBLOCK")
+            poll(lambda: admin.ask(*unblock) == b":1", SHORT_PATIENCE, "CLIENT UNBLOCK")
             yield how, waiting, waiter.replies(1), waiter.ask(b"rpush", b"q1", b"a"), queues(admin)
 
 
@@ -340,7 +342,9 @@ def disconnected(connect):
         wait_blocked(admin, len(waiters))
         for waiter in waiters:
             waiter.close()
-        poll(lambda: admin.ask(b"client", b"list", b"id", *ids) == b'"', 10, "their end")
+        poll(
+            lambda: admin.ask(b"client", b"list", b"id", *ids) == b'"', SHORT_PATIENCE, "their end"
+        )
         connect(1).ask(*other.split())
         # Longer than the pause after which a node looks again for a client that waits.
         yield connect(2).ask(b"blpop", b"q3", b"0.3"), queues(admin)

@@ -11,7 +11,7 @@ from _cluster import run
 from _redis8 import has_code
 from _replicas import change_replica
 from _resp import Error, send
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import hashed
 
 COUNT = "return redis.call('incr', KEYS[1])"
@@ -76,10 +76,18 @@ def test_a_script_runs_in_the_keyspace_of_its_keys(cluster):
         + [("GET", "app:unnamed")],
     )
     assert (done, crossing, count) == (1, 1, b"2")
-    poll(lambda: send(other, [("SCRIPT", "EXISTS", digest(unnamed))]) == [[1]], 10, "EVAL stores")
+    poll(
+        lambda: send(other, [("SCRIPT", "EXISTS", digest(unnamed))]) == [[1]],
+        PATIENCE,
+        "EVAL stores",
+    )
 
     send(one, [("SCRIPT", "FLUSH")])
-    poll(lambda: "NOSCRIPT" in str(send(other, [by_digest])[0]), 10, "the flush reaches all nodes")
+    poll(
+        lambda: "NOSCRIPT" in str(send(other, [by_digest])[0]),
+        PATIENCE,
+        "the flush reaches all nodes",
+    )
 
 
 @pytest.mark.cluster(options=[*PATIENT, "--balance", "off"])
@@ -95,7 +103,7 @@ def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster)
         "local s, t = ('0'):rep(2e6) .. 10, {} for i = 1, 1e5 do t['k' .. i] = s end "
         "table.foreach(t, tonumber)",
     ]
-    with cluster.followers()[0].resp_client(90) as client:
+    with cluster.followers()[0].resp_client(PATIENCE) as client:
         client.call("CONFIG", "SET", "script-timeout", "300ms")
         for script in endless:
             with pytest.raises(Error, match="script-timeout"):
@@ -146,7 +154,7 @@ def test_a_message_is_published_once_and_only_with_the_writes(cluster):
     script = "redis.log(redis.LOG_WARNING, 'said', ARGV[1]) redis.call('publish', 'news', ARGV[1]) "
     script += "for _ = 1, tonumber(ARGV[2]) do end"
     sender, hearer = cluster.followers()
-    with hearer.resp_client(90) as listener, sender.resp_client(90) as client:
+    with hearer.resp_client(PATIENCE) as listener, sender.resp_client(PATIENCE) as client:
         listener.call("SUBSCRIBE", "news")
         client.call("EVAL", script, 0, "moved off the loop", 1_000_000)
         client.call("CONFIG", "SET", "script-timeout", "50ms")
@@ -155,7 +163,7 @@ def test_a_message_is_published_once_and_only_with_the_writes(cluster):
         client.call("CONFIG", "SET", "script-timeout", "30s")
         assert client.call("EVAL", "return redis.call('publish', 'news', 'last')", 0) == 1
         assert [listener.reply()[2], listener.reply()[2]] == [b"moved off the loop", b"last"]
-    poll(lambda: "said never" in cluster.leader().log(), 10, "the line in the log")
+    poll(lambda: "said never" in cluster.leader().log(), PATIENCE, "the line in the log")
     assert cluster.leader().log().count("said moved off the loop") == 1
 
 
@@ -175,12 +183,12 @@ def test_rights_and_limits_hold_inside_a_script(start_cluster, tmp_path):
     def serves():
         return client.set("k", "v") and client.set("small:k", "v")
 
-    poll(serves, 30, "the restart", ignoring=redis.RedisError)
+    poll(serves, PATIENCE, "the restart", ignoring=redis.RedisError)
     assert reader.eval("return redis.call('get', 'k')", 0) == b"v"
     for key in ("k", "small:k"):
         theirs, ours = f"return 'reader of {key}'", f"return 'writer of {key}'"
         assert reader.eval(theirs, 1, key) and client.eval(ours, 1, key)
-        poll(lambda ours=ours: client.script_exists(digest(ours))[0], 10, "EVAL stores")
+        poll(lambda ours=ours: client.script_exists(digest(ours))[0], PATIENCE, "EVAL stores")
         assert client.script_exists(digest(theirs)) == [False]
     deletion = ("EVAL", "redis.call('del', 'k')", 0)
     for words in (deletion, ("SCRIPT", "FLUSH"), ("SCRIPT", "LOAD", COUNT)):
@@ -202,7 +210,7 @@ def test_a_lock_of_redis_py_excludes_while_the_leader_is_killed(cluster):
     leader, survivors = cluster.leader(), cluster.followers()
 
     def work(node, killed):
-        client, done, left = redis.Redis(*node.resp, socket_timeout=60), 0, 10
+        client, done, left = redis.Redis(*node.resp, socket_timeout=PATIENCE), 0, 10
         while left:
             left -= killed.is_set()
             with client.lock("lock", timeout=60, sleep=0.005) as lock:
@@ -216,6 +224,6 @@ def test_a_lock_of_redis_py_excludes_while_the_leader_is_killed(cluster):
         return int(send(survivors[0].resp, [("GET", "count")])[0] or 0)
 
     with beside(*(functools.partial(work, node) for node in survivors)) as runs:
-        poll(lambda: counted() >= 10 or any(one.done() for one in runs), 60, "the start")
+        poll(lambda: counted() >= 10 or any(one.done() for one in runs), PATIENCE, "the start")
         leader.kill()
     assert sum(one.result() for one in runs) == counted()

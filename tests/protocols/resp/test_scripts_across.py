@@ -7,7 +7,7 @@ import pytest
 from _background import beside
 from _locks import code_of, fields, surely
 from _resp import encode, pipeline, send
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 pytestmark = [
     pytest.mark.together,
@@ -35,7 +35,7 @@ def node(shared_cluster):
 
 @pytest.fixture
 def client(node):
-    with node.resp_client(90) as connected:
+    with node.resp_client(PATIENCE) as connected:
         yield connected
 
 
@@ -80,7 +80,7 @@ def test_contending_workers_do_each_job_once(node, client):
     jobs, workers = 25, 6
 
     def work(_stop):
-        with node.resp_client(90) as own:
+        with node.resp_client(PATIENCE) as own:
             for _ in range(jobs):
                 own.call("EVAL", ADD, 3, "q:id", "q:wait", "q:events", "q:")
                 assert own.call("EVAL", FINISH, 2, "q:wait", "q:done", "q:") == 1
@@ -139,7 +139,11 @@ def test_script_kill_ends_a_script_over_partitions(node, client):
     endless = "redis.call('set', KEYS[1], 1) redis.call('set', KEYS[2], 1) while 1 do end"
     node.call("CONFIG", "SET", "lua-time-limit", 10)
     client.send(encode("EVAL", endless, 2, "killed", "app:killed"))
-    poll(lambda: send(node.resp, [("SCRIPT", "KILL")]) == ["OK"], 30, "the script is busy")
+    poll(
+        lambda: send(node.resp, [("SCRIPT", "KILL")]) == ["OK"],
+        SHORT_PATIENCE,
+        "the script is busy",
+    )
     node.call("CONFIG", "SET", "lua-time-limit", 5000)
     assert "killed" in str(client.reply())
     assert client.call("EXISTS", "killed", "app:killed") == 0
@@ -177,10 +181,12 @@ def test_waiting_clients_wake_and_a_message_is_published_once(node, client):
     script = """redis.call('get', 'app:unrelated')
         redis.call('rpush', 'awaited', 'element')
         return redis.call('publish', 'news', 'first')"""
-    with node.resp_client(90) as waiter, node.resp_client(90) as listener:
+    with node.resp_client(PATIENCE) as waiter, node.resp_client(PATIENCE) as listener:
         listener.call("SUBSCRIBE", "news")
         waiter.send(encode("BLPOP", "awaited", 0))
-        poll(lambda: b"blocked_clients:1" in client.call("INFO", "clients"), 30, "BLPOP waits")
+        poll(
+            lambda: b"blocked_clients:1" in client.call("INFO", "clients"), PATIENCE, "BLPOP waits"
+        )
         assert client.call("EVAL", script, 0) == 1
         client.call("PUBLISH", "news", "second")
         assert waiter.reply() == [b"awaited", b"element"]

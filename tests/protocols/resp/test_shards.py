@@ -10,7 +10,7 @@ import pytest
 from _cluster import Node, free_ports, run
 from _http import Http
 from _resp import Error, encode
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 SHARDS = 3
 pytestmark = pytest.mark.cluster(nodes=1, shards=SHARDS)
@@ -23,7 +23,7 @@ def connect(cluster):
 
         def on_shard(shard):
             for _ in range(200):
-                client = opened.enter_context(cluster.nodes[0].resp_client(30))
+                client = opened.enter_context(cluster.nodes[0].resp_client())
                 client.id = client.call("CLIENT", "ID")
                 if client.id % SHARDS == shard:
                     return client
@@ -73,7 +73,7 @@ def test_unblock_reaches_another_shard_from_a_pipeline_a_transaction_and_http(cl
     node, admin, workers = cluster.nodes[0], connect(0), [connect(shard) for shard in (1, 2, 1)]
     for worker in workers:
         worker.send(encode("BLPOP", "jobs", 0))
-    poll(lambda: node.metric("asterias_resp_blocked_clients") == 3, 20, "all wait")
+    poll(lambda: node.metric("asterias_resp_blocked_clients") == 3, SHORT_PATIENCE, "all wait")
     first, second, third = (("CLIENT", "UNBLOCK", worker.id) for worker in workers)
     count, wrong = ("INCR", "n"), ("CLIENT", "UNBLOCK", "x")
     commands = [count, first, first, ("MULTI",), second, count, wrong, second, ("EXEC",), count]
@@ -100,7 +100,11 @@ def test_invalidations_are_redirected_to_any_shard(connect, shard):
     assert reader.call("CLIENT", "KILL", "ID", target.id) == 1
     reader.call("GET", "k0")
     reader.call("SET", "k0", 2)
-    poll(lambda: b"broken_redirect" in reader.call("CLIENT", "TRACKINGINFO")[1], 20, "it is told")
+    poll(
+        lambda: b"broken_redirect" in reader.call("CLIENT", "TRACKINGINFO")[1],
+        SHORT_PATIENCE,
+        "it is told",
+    )
 
 
 def info(client, name):
@@ -110,7 +114,11 @@ def info(client, name):
 def wait_in_turn(node, workers, *command):
     for count, worker in enumerate(workers, 1):
         worker.send(encode(*command))
-        poll(lambda n=count: node.metric("asterias_resp_blocked_clients") == n, 30, "it waits")
+        poll(
+            lambda n=count: node.metric("asterias_resp_blocked_clients") == n,
+            SHORT_PATIENCE,
+            "it waits",
+        )
 
 
 def test_waiters_of_all_shards_are_served_in_the_order_in_which_they_came(cluster, connect):
@@ -145,7 +153,11 @@ def test_figures_of_clients_are_those_of_the_node(connect):
     names = ("tracking_clients", "tracking_total_keys", "tracking_total_items")
     for client in clients:
         assert [info(client, name) for name in names] == [2, 4, 4]
-    poll(lambda: clients[0].call("MEMORY", "STATS")[:2] == [b"clients.count", 3], 30, "the count")
+    poll(
+        lambda: clients[0].call("MEMORY", "STATS")[:2] == [b"clients.count", 3],
+        SHORT_PATIENCE,
+        "the count",
+    )
     assert b"not near" in clients[1].call("MEMORY", "DOCTOR")
     clients[2].call("CLIENT", "TRACKING", "OFF")
     assert [info(clients[0], name) for name in names] == [1, 2, 2]
@@ -153,12 +165,12 @@ def test_figures_of_clients_are_those_of_the_node(connect):
 
 @pytest.mark.cluster(nodes=1, shards=SHARDS, options=["--maxclients", "5"])
 def test_maxclients_holds_for_the_node(node):
-    poll(lambda: node.metric("asterias_resp_connections") == 0, 30, "no client")
+    poll(lambda: node.metric("asterias_resp_connections") == 0, SHORT_PATIENCE, "no client")
     with contextlib.ExitStack() as opened:
         for _ in range(5):
-            assert info(opened.enter_context(node.resp_client(30)), "maxclients") == 5
+            assert info(opened.enter_context(node.resp_client()), "maxclients") == 5
         for _ in range(12):
-            with node.resp_client(30) as beyond:
+            with node.resp_client() as beyond:
                 assert "max number of clients" in str(beyond.reply())
 
 
@@ -169,7 +181,9 @@ def http_on(cluster):
 
         def on_shard(shard):
             for _ in range(200):
-                connection = http.client.HTTPConnection(*cluster.nodes[0].http, timeout=30)
+                connection = http.client.HTTPConnection(
+                    *cluster.nodes[0].http, timeout=SHORT_PATIENCE
+                )
                 opened.callback(connection.close)
                 connection.request("POST", "/v1/command", '["CLIENT", "LIST"]')
                 listing = json.load(connection.getresponse())["result"].encode()
@@ -208,7 +222,7 @@ def test_each_shard_serves_the_routes_of_operators_and_the_node_stops_in_order(c
         streams.append(get(connection, "/v1/events"))
         assert "timeline" in next_event(streams[-1], "history")
     assert all(next_event(stream, "sample") for stream in streams)
-    assert cluster.nodes[0].terminate(60) == 0
+    assert cluster.nodes[0].terminate(PATIENCE) == 0
 
 
 def test_a_feed_without_history_goes_on_at_any_shard(connect, http_on):
@@ -247,4 +261,4 @@ def test_a_new_directory_has_a_shard_for_each_core_and_keeps_its_number(tmp_path
     assert run("init", "--data", tmp_path / "three", "--shards", 3).returncode == 0
     node = Node(0, str(tmp_path / "three"), free_ports(3), [])
     with node:
-        assert len(poll(node.status, 60, "the start")["shards"]) == 3
+        assert len(poll(node.status, PATIENCE, "the start")["shards"]) == 3

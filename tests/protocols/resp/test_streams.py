@@ -10,7 +10,7 @@ from _cluster import run
 from _rdb import redis, transfer
 from _replies import Client
 from _resp import Error, encode, send
-from _tap import Failure, poll
+from _tap import PATIENCE, Failure, poll
 
 COUNT = int(os.environ.get("COMMANDS", "4000"))
 
@@ -147,7 +147,11 @@ def test_waiting_readers_receive_what_another_node_adds(cluster):
         plain.send(encode("XREAD", "BLOCK", 0, "STREAMS", "absent", "s", "$", "$"))
         member.send(encode("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", "s", ">"))
         with one.resp_client() as watcher:
-            poll(lambda: b"blocked_clients:2" in watcher.call("INFO", "clients"), 30, "both wait")
+            poll(
+                lambda: b"blocked_clients:2" in watcher.call("INFO", "clients"),
+                PATIENCE,
+                "both wait",
+            )
         writer.call("XADD", "s", "2", "new", "entry")
         assert plain.reply() == member.reply() == [[b"s", [[b"2-0", [b"new", b"entry"]]]]]
 
@@ -163,7 +167,7 @@ def test_entries_stay_pending_if_their_reply_is_lost_with_the_leader(cluster):
         (summary,) = send(leader.resp, [("XPENDING", "s", "g")])
         return isinstance(summary, list) and summary[0] == len(ids)
 
-    with gateway.resp_client(60) as client:
+    with gateway.resp_client(PATIENCE) as client:
         # The gateway is stopped while the leader answers more than a socket holds.
         leader.stop()
         client.send(len(ids) * encode(*read))

@@ -13,7 +13,7 @@ import redis
 from _cli import CHECK_FAILED, DONE, USAGE, assert_ended, asterias
 from _cluster import HOST, run
 from _resp import encode
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import Sealed, TlsResp, certificate, openssl
 
 pytestmark = pytest.mark.together
@@ -41,7 +41,7 @@ def subject_of(node):
 
 def reload(node, logged):
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: logged in node.log(), 20, f"'{logged}' in the log")
+    poll(lambda: logged in node.log(), PATIENCE, f"'{logged}' in the log")
 
 
 def test_real_clients_speak_tls_1_2_and_1_3(sealed):
@@ -57,7 +57,7 @@ def test_real_clients_speak_tls_1_2_and_1_3(sealed):
 def test_tls_1_1_and_renegotiation_are_refused(sealed):
     connect = ["openssl", "s_client", "-connect", "%s:%d" % sealed.node.resp]
     old = [*connect, "-tls1_1", "-cipher", "ALL:@SECLEVEL=0"]
-    assert subprocess.run(old, input=b"", capture_output=True, timeout=60).returncode != 0
+    assert subprocess.run(old, input=b"", capture_output=True, timeout=PATIENCE).returncode != 0
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     with subprocess.Popen([*connect, "-tls1_2"], bufsize=0, **pipes) as client:
         client.stdin.write(b"R\n")  # asks for a renegotiation, whose refusal ends the client
@@ -100,14 +100,14 @@ def test_plain_text_and_garbage_get_no_reply(sealed):
 
 
 def test_unfinished_handshakes_are_closed_and_block_no_client(sealed):
-    silent = [socket.create_connection(sealed.node.resp, 30) for _ in range(20)]
+    silent = [socket.create_connection(sealed.node.resp, SHORT_PATIENCE) for _ in range(20)]
     silent[-1].sendall(b"\x16\x03\x01\x02")
     assert sealed.cli("ping") == "PONG"
     for link in silent:
         with link, contextlib.suppress(ConnectionResetError):
             assert link.recv(1) == b""
     for limit in ("too many handshakes", "took too long"):
-        poll(lambda: limit in sealed.node.log(), 30, f"'{limit}' in the log")
+        poll(lambda: limit in sealed.node.log(), SHORT_PATIENCE, f"'{limit}' in the log")
 
 
 @pytest.mark.parametrize("key", ["none.key", "ca.key", "ca.crt"])
@@ -129,7 +129,7 @@ def test_sighup_loads_a_certificate_only_with_its_key_and_names_what_needs_a_res
     assert subject_of(node) == "node"
     certificate(f"{files}/node", "renewed", f"{files}/ca")
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: subject_of(node) == "renewed", 20, "the new certificate")
+    poll(lambda: subject_of(node) == "renewed", PATIENCE, "the new certificate")
     settings.write_text("maxclients = 200\n")
     certificate(f"{files}/node", "moved", f"{files}/ca")
     reload(node, "maxclients is 100 until a restart")
@@ -177,7 +177,7 @@ def test_check_config_the_log_a_metric_and_why_report_the_expiry_of_a_certificat
     certificate(name, "renewed", authority)
     assert run("check-config", file).stderr == ""
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: run(*why).returncode == DONE, 20, "nothing to report")
+    poll(lambda: run(*why).returncode == DONE, PATIENCE, "nothing to report")
 
 
 def test_tls_client_ca_admits_only_clients_with_a_certificate(start_cluster):
@@ -186,7 +186,7 @@ def test_tls_client_ca_admits_only_clients_with_a_certificate(start_cluster):
     sealed.node.options += ["--tls-client-ca", f"{sealed.files}/ca.crt"]
     sealed.node.start()
     own = ("--cert", f"{sealed.files}/client.crt", "--key", f"{sealed.files}/client.key")
-    poll(lambda: sealed.cli(*own, "ping") == "PONG", 30, "a reply")
+    poll(lambda: sealed.cli(*own, "ping") == "PONG", PATIENCE, "a reply")
     assert "PONG" not in sealed.cli("ping")
 
 
@@ -206,7 +206,9 @@ def test_a_port_that_the_system_chooses_speaks_tls_too(start_cluster):
     node.terminate()
     node.resp = (HOST, 0)
     node.start()
-    ports = poll(lambda: listening_ports(node.process) - {node.http[1], node.peer[1]}, 30, "a port")
+    ports = poll(
+        lambda: listening_ports(node.process) - {node.http[1], node.peer[1]}, PATIENCE, "a port"
+    )
     node.resp = (HOST, ports.pop())
-    poll(lambda: sealed.cli("ping") == "PONG", 30, "a reply")
+    poll(lambda: sealed.cli("ping") == "PONG", PATIENCE, "a reply")
     assert b"PONG" not in answer_without_tls(node, b"PING\r\n")

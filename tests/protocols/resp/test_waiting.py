@@ -4,15 +4,15 @@ import contextlib
 import pytest
 from _cluster import run
 from _resp import Error, encode
-from _tap import poll
+from _tap import SHORT_PATIENCE, poll
 
 
 def block(stack, node, *command):
     """A connection whose command waits."""
     before = node.metric("asterias_resp_blocked_clients")
-    client = stack.enter_context(node.resp_client(30))
+    client = stack.enter_context(node.resp_client())
     client.send(encode(*command))
-    poll(lambda: node.metric("asterias_resp_blocked_clients") > before, 20, "it waits")
+    poll(lambda: node.metric("asterias_resp_blocked_clients") > before, SHORT_PATIENCE, "it waits")
     return client
 
 
@@ -33,7 +33,11 @@ def test_workers_share_a_subscription_and_are_served_longest_first(cluster, stac
         client.call("RPUSH", "jobs", *range(15))
     assert sorted(int(worker.reply()[1]) for worker in workers[5:]) == list(range(15))
     assert node.metric("asterias_feed_events_total") > 0
-    poll(lambda: node.metric("asterias_feed_subscriptions") == 0, 20, "it has unsubscribed")
+    poll(
+        lambda: node.metric("asterias_feed_subscriptions") == 0,
+        SHORT_PATIENCE,
+        "it has unsubscribed",
+    )
 
 
 @pytest.mark.cluster(shards=2)
@@ -63,7 +67,7 @@ def test_a_wait_ends_by_its_time_by_unblock_and_with_its_client(node, stack):
     reply = unblocked.reply()
     assert isinstance(reply, Error) and reply.code == "UNBLOCKED"
     gone.close()
-    poll(lambda: node.metric("asterias_resp_blocked_clients") == 1, 20, "one is left")
+    poll(lambda: node.metric("asterias_resp_blocked_clients") == 1, SHORT_PATIENCE, "one is left")
     admin.call("SET", "other", "a key of another type hides no later one")
     admin.call("RPUSH", "jobs", "a")
     assert last.reply() == [b"jobs", b"a"]

@@ -10,9 +10,9 @@ import botocore.auth
 import botocore.awsrequest
 import botocore.credentials
 import pytest
-from _s3 import MIB, PATIENCE, aws, client, code_of, content, crc32_text, endpoint, make_bucket
+from _s3 import MIB, aws, client, code_of, content, crc32_text, endpoint, make_bucket
 from _s3 import rclone, send
-from _tap import poll
+from _tap import PATIENCE, poll
 from _tls import certificates
 from _users import add_user, close, operate, order
 

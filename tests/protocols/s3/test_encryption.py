@@ -15,7 +15,7 @@ from _cli import USAGE, printed, told
 from _cluster import Cluster, run
 from _resp import Error
 from _s3 import MIB, client, code_of, content, crc32_text, make_bucket, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.together
 
@@ -222,7 +222,7 @@ def test_a_copy_onto_itself_moves_an_object_to_a_new_master_key(node, s3, safe):
         before = node.log().count("IDs of the master keys")
         key_file(node).write_text("\n".join(keys))
         node.process.send_signal(signal.SIGHUP)
-        poll(lambda: node.log().count("IDs of the master keys") > before, 20, "the reload")
+        poll(lambda: node.log().count("IDs of the master keys") > before, PATIENCE, "the reload")
 
     data = secret(100_000)
     for key in ("copied", "forgotten"):

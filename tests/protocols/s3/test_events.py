@@ -7,8 +7,8 @@ import pytest
 from _cli import asterias, finished, told
 from _kafka import Wire
 from _locks import fields, surely
-from _s3 import PATIENCE, client, code_of, make_bucket, send
-from _tap import poll
+from _s3 import client, code_of, make_bucket, send
+from _tap import PATIENCE, poll
 from _topics import create, read_all
 from _users import add_user, close, order, password_of
 

@@ -6,8 +6,9 @@ from typing import Any
 import botocore.config
 import pytest
 from _cluster import Cluster, Node, run
-from _s3 import PATIENCE, SESSION, client, code_of, content, endpoint, make_bucket, send
+from _s3 import SESSION, client, code_of, content, endpoint, make_bucket, send
 from _secure import SecureCluster
+from _tap import PATIENCE
 from _users import close, order
 
 NAMES = ["--s3-domain", "example.test,s3.example.test", "--http-names", "media.example.test"]

@@ -5,7 +5,7 @@ import email.utils
 
 import pytest
 from _s3 import client, code_of, make_bucket, send
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = pytest.mark.together
 
@@ -152,12 +152,20 @@ def test_rules_remove_all_but_what_is_locked_or_not_selected(node, s3):
     rule["NoncurrentVersionExpiration"] = {"NoncurrentDays": 1}
     rule["AbortIncompleteMultipartUpload"] = {"DaysAfterInitiation": 1}
     put_rules(s3, "locked", rule)
-    poll(lambda: versions_in(s3, "locked") == ["kept", "tmp/held", "tmp/held"], 60, "the expiry")
+    poll(
+        lambda: versions_in(s3, "locked") == ["kept", "tmp/held", "tmp/held"],
+        PATIENCE,
+        "the expiry",
+    )
     assert "Uploads" not in s3.list_multipart_uploads(Bucket="locked")
     s3.put_object_legal_hold(
         Bucket="locked", Key="tmp/held", VersionId=held["VersionId"], LegalHold={"Status": "OFF"}
     )
-    poll(lambda: versions_in(s3, "locked") == ["kept"], 60, "the expiry of the released version")
+    poll(
+        lambda: versions_in(s3, "locked") == ["kept"],
+        PATIENCE,
+        "the expiry of the released version",
+    )
 
 
 def test_rules_go_on_after_a_restart(node, s3):
@@ -168,6 +176,8 @@ def test_rules_go_on_after_a_restart(node, s3):
     node.kill()
     node.start()
     again = client(node)
-    poll(lambda: again.put_object(Bucket="restarted", Key="k"), 60, "a put", ignoring=Exception)
+    poll(
+        lambda: again.put_object(Bucket="restarted", Key="k"), PATIENCE, "a put", ignoring=Exception
+    )
     again.put_object(Bucket="restarted", Key="k")
-    poll(lambda: versions_in(again, "restarted") == [], 60, "the expiry of all versions")
+    poll(lambda: versions_in(again, "restarted") == [], PATIENCE, "the expiry of all versions")

@@ -3,8 +3,8 @@ import urllib.parse
 
 import pytest
 from _http import Http
-from _s3 import PATIENCE, endpoint, send
-from _tap import poll
+from _s3 import endpoint, send
+from _tap import PATIENCE, poll
 from _users import add_user, close, http_as, order
 
 pytestmark = pytest.mark.together

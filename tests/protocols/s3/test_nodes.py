@@ -4,8 +4,8 @@ import http.client
 import os
 
 import pytest
-from _s3 import MIB, PATIENCE, client, content, make_bucket, send
-from _tap import poll
+from _s3 import MIB, client, content, make_bucket, send
+from _tap import PATIENCE, poll
 
 
 @pytest.mark.cluster(s3=True)

@@ -9,8 +9,8 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from _s3 import MIB, PATIENCE, content, crc32_text, send
-from _tap import poll
+from _s3 import MIB, content, crc32_text, send
+from _tap import PATIENCE, poll
 
 
 def connect(node):

@@ -8,7 +8,7 @@ import pytest
 from _cluster import ROOT, run
 from _locks import surely
 from _programs import needs_sandbox
-from _tap import poll
+from _tap import PATIENCE, poll
 from _topics import create, read_all
 from _users import add_user, close, password_of
 from pyspark_asterias import reading, staging
@@ -111,11 +111,11 @@ def test_the_changes_of_a_keyspace_are_rows(cluster):
         with pytest.raises(AsteriasError, match="--from-keyspace k"):
             reading.topic_of_changes(link, "k")
         words = "TOPIC.CREATE changes KEYSPACE k".split()
-        poll(lambda: surely(cluster.nodes[0], *words) in (0, 1), 60, "the topic is created")
+        poll(lambda: surely(cluster.nodes[0], *words) in (0, 1), PATIENCE, "the topic is created")
         assert reading.topic_of_changes(link, "k") == "changes"
         link.pipeline([("SET", "k:a", b"\xff"), ("DEL", "k:a"), ("SET", "k:b", 5000 * "x")])
         records = poll(
-            lambda: (found := read_all(cluster.nodes[0], "changes"))[2:] and found, 60, "3"
+            lambda: (found := read_all(cluster.nodes[0], "changes"))[2:] and found, PATIENCE, "3"
         )
         rows = [row for record in records for row in reading.change_of(record, 2, True)]
         assert [(row["key"], row["value"]) for row in rows] == [(b"a", b"\xff"), (b"a", None)]
@@ -141,7 +141,7 @@ def test_the_rows_of_a_dropped_keyspace_do_not_land_in_default(cluster):
         cluster.keyspace("drop", "a")
         poll(
             lambda: isinstance(link.pipeline([("ASTERIAS.KEYS", "a")])[0], AsteriasError),
-            30,
+            PATIENCE,
             "drop",
         )
         with pytest.raises(AsteriasError, match="the keyspace a"):

@@ -11,6 +11,7 @@ from _http import basic
 from _locks import surely
 from _resp import pipeline
 from _s3 import client, make_bucket
+from _tap import PATIENCE
 from _users import add_user, close, password_of
 
 METHODS = dict.fromkeys(("CREATE", "MKDIRS", "RENAME", "SETREPLICATION"), "PUT")
@@ -22,7 +23,7 @@ class Hdfs:
         self.address, self.headers = node.s3, headers
 
     def send(self, method, target, body=None):
-        link = http.client.HTTPConnection(*self.address, timeout=60)
+        link = http.client.HTTPConnection(*self.address, timeout=PATIENCE)
         try:
             link.request(method, target, body, self.headers)
             response = link.getresponse()
@@ -148,7 +149,7 @@ def test_a_creation_is_checked_again_when_its_last_byte_has_arrived(folder):
     def create(path, meanwhile, **parameters):
         query = urllib.parse.urlencode({"op": "CREATE", "data": "true", **parameters})
         head = f"PUT /webhdfs/v1/{folder.bucket}/{path}?{query} HTTP/1.1\r\nHost: localhost\r\n"
-        with socket.create_connection(folder.hdfs.address, 60) as link:
+        with socket.create_connection(folder.hdfs.address, PATIENCE) as link:
             link.sendall(f"{head}Expect: 100-continue\r\nContent-Length: 1\r\n\r\n".encode())
             assert link.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
             meanwhile()
@@ -271,7 +272,7 @@ def test_files_and_folders_behave_as_in_hdfs(node):
 
 @pytest.mark.cluster(nodes=1, s3=True)
 def test_a_client_without_a_login_may_use_a_name_of_http_names(cluster, node):
-    assert node.terminate(120) == 0
+    assert node.terminate(PATIENCE) == 0
     node.options += ["--http-names", "files.example"]
     cluster.revive(node)
     assert Hdfs(node, Host="files.example")("GETHOMEDIRECTORY", "/") == "/"

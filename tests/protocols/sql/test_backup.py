@@ -11,6 +11,7 @@ from _cli import CHECK_FAILED, DONE, finished, told
 from _cluster import HOST, run
 from _etcd import b64, serving
 from _locks import surely
+from _tap import PATIENCE
 
 pytestmark = pytest.mark.cluster(nodes=1, etcd=True)
 
@@ -36,7 +37,7 @@ def primary(node: Any, answers: dict[str, list[dict[str, str]]]) -> Iterator[Non
                 for answer in answers[order["verb"]]:
                     surely(node, "PUBLISH", f"sql/shop/answers/{order['id']}", json.dumps(answer))
 
-    with node.resp_client(120) as orders:
+    with node.resp_client(PATIENCE) as orders:
         orders.call("SUBSCRIBE", "sql/shop/orders")
         thread = threading.Thread(target=obey, daemon=True)
         thread.start()

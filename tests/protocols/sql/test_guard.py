@@ -5,6 +5,7 @@ import sys
 import pytest
 from _cluster import ROOT
 from _etcd import b64, serving
+from _tap import LONG_PATIENCE
 
 pytestmark = pytest.mark.cluster(nodes=1, etcd=True)
 
@@ -31,7 +32,9 @@ new._client.put(new.sync_path, '{"leader": "new", "sync_standby": null}')
 def play(node, script):
     serving(node.etcd)
     command = [sys.executable, "-c", MEMBERS + script, "%s:%d" % node.etcd, str(node.resp[1])]
-    return subprocess.run(command, cwd=ROOT / "python", capture_output=True, text=True, timeout=200)
+    return subprocess.run(
+        command, cwd=ROOT / "python", capture_output=True, text=True, timeout=LONG_PATIENCE
+    )
 
 
 def test_a_primary_that_wakes_does_not_overwrite_its_successor(node):

@@ -10,7 +10,7 @@ from _etcd import b64, serving
 from _locks import surely
 from _names import await_records, records
 from _sql import Site
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 TLS_REQUEST, GSS_REQUEST = (struct.pack("!II", 8, code) for code in (80877103, 80877104))
 
@@ -33,7 +33,7 @@ def add_server(node, name="shop"):
 class Copy:
     def __init__(self, node, number, role, server="shop", **attributes):
         self.listener = socket.create_server((HOST, 0))
-        self.listener.settimeout(30)
+        self.listener.settimeout(SHORT_PATIENCE)
         self.instance = node, f"sql/{server}/copies", f"c{number}", self.listener.getsockname()
         self.number = number
         self.report(role, **attributes)
@@ -43,7 +43,7 @@ class Copy:
 
     def accept(self, message=startup()):
         link = self.listener.accept()[0]
-        link.settimeout(30)
+        link.settimeout(SHORT_PATIENCE)
         assert link.recv(len(message)) == message
         return link
 
@@ -55,7 +55,7 @@ class Copy:
 
 
 def connect(address, message=startup()):
-    client = socket.create_connection(address, 30)
+    client = socket.create_connection(address, SHORT_PATIENCE)
     client.sendall(message)
     return client
 
@@ -91,7 +91,11 @@ def test_the_connections_to_a_deposed_primary_are_closed(node):
     link = Copy(node, 1, "primary", timeline=1).greet(client)
     Copy(node, 2, "primary", timeline=2)
     assert rest_of(client) == rest_of(link) == b""
-    poll(lambda: node.metric("asterias_sql_connections") == 0, 30, "the end of the session")
+    poll(
+        lambda: node.metric("asterias_sql_connections") == 0,
+        SHORT_PATIENCE,
+        "the end of the session",
+    )
     assert node.metric("asterias_sql_primary_node") == 2
 
 
@@ -148,7 +152,7 @@ def test_refusals_name_their_cause(node):
         (startup(), b"sql-wait"),
     ):
         assert cause in rest_of(connect(node.sql, message))
-    assert node.terminate(60) == 0 and half_sent
+    assert node.terminate(PATIENCE) == 0 and half_sent
 
 
 @pytest.mark.parametrize("site", [("--check-networks", "none")], indirect=True)
@@ -164,7 +168,7 @@ def test_the_history_that_patroni_leaves_is_compacted(site, node):
     routes = serving(node.etcd)
     for value in "ab":
         routes.ask("kv/put", {"key": b64("status"), "value": b64(value)})
-    poll(lambda: int(site.json("etcd", "status")["compacted"]) == 3, 60, "the compaction")
+    poll(lambda: int(site.json("etcd", "status")["compacted"]) == 3, PATIENCE, "the compaction")
 
 
 @pytest.mark.cluster(nodes=1, dns=True)

@@ -5,7 +5,7 @@ import threading
 import pytest
 from _locks import surely
 from _resp import Error, pipeline
-from _tap import poll
+from _tap import PATIENCE, poll
 from _topics import create, findings, is_error, page_of, read_all, transaction
 from _users import add_user, close, logged_in, operate, order
 
@@ -17,7 +17,7 @@ def events(node, name):
 def capture(node, name, keyspace, *options):
     """The leader may turn the history on a moment after the order."""
     words = ["TOPIC.CREATE", name, "KEYSPACE", keyspace, *options]
-    poll(lambda: surely(node, *words) in (0, 1), 60, "the topic is created")
+    poll(lambda: surely(node, *words) in (0, 1), PATIENCE, "the topic is created")
 
 
 class Worker(threading.Thread):
@@ -29,7 +29,7 @@ class Worker(threading.Thread):
         self.start()
 
     def run(self):
-        with self.node.resp_client(120) as client:
+        with self.node.resp_client(PATIENCE) as client:
             while self.is_wanted:
                 words = "TOPIC.READ changes GROUP counter COUNT 7 WAIT 200".split()
                 if isinstance(reply := pipeline(client, words)[0], Error):
@@ -53,7 +53,11 @@ def test_each_change_arrives_and_counts_once_while_the_leader_dies(cluster):
                 victim.kill()
             words = ["ASTERIAS.REQUEST", "writer", n + 1, "SET", f"shop:{n % 5}", n]
             assert surely(others[0], *words) == "OK"
-        poll(lambda: int(surely(others[1], "GET", "counted") or 0) >= 200, 120, "all are counted")
+        poll(
+            lambda: int(surely(others[1], "GET", "counted") or 0) >= 200,
+            PATIENCE,
+            "all are counted",
+        )
     finally:
         for worker in workers:
             worker.is_wanted = False
@@ -77,15 +81,17 @@ def test_a_flush_and_a_gap_reach_every_partition(cluster, node):
 
     surely(node, "SET", "shop:1", "a")
     surely(node, "FLUSHALL")
-    poll(lambda: partitions_with("flush") == [0, 1], 60, "the flush has arrived")
+    poll(lambda: partitions_with("flush") == [0, 1], PATIENCE, "the flush has arrived")
     cluster.keyspace("drop", "shop", "--force")
     cluster.keyspace("create", "shop")
-    poll(lambda: partitions_with("gap")[:1] == [0], 60, "the gap has arrived")
+    poll(lambda: partitions_with("gap")[:1] == [0], PATIENCE, "the gap has arrived")
     assert set(partitions_with("gap")) == {0, 1}
-    poll(lambda: "the topic all has missed changes" in findings(node), 60, "why names the gap")
+    poll(
+        lambda: "the topic all has missed changes" in findings(node), PATIENCE, "why names the gap"
+    )
     assert surely(node, "TOPIC.DELETE", "all") == "OK"
     create(node, "all")
-    poll(lambda: "the topic all" not in findings(node), 60, "the pump has ended")
+    poll(lambda: "the topic all" not in findings(node), PATIENCE, "the pump has ended")
 
 
 @pytest.mark.cluster(nodes=1)
@@ -100,7 +106,7 @@ def test_a_topic_stands_still_while_its_creator_may_not_read_the_keyspace(cluste
     with logged_in(node, "root") as root:
         root.call("SET", "secret", "1")
         why = "the topic own receives no changes from the keyspace default: NOPERM"
-        poll(lambda: why in operate(node, "why", "--json").stdout, 60, "why names the topic")
+        poll(lambda: why in operate(node, "why", "--json").stdout, PATIENCE, "why names the topic")
         assert page_of(root.call("TOPIC.READ", "own"))["records"] == []
         order(node, "user", "set", "ann", "--role", "writer", "--keys", "*")
         assert len(page_of(root.call("TOPIC.READ", "own", "WAIT", 0))["records"]) == 1

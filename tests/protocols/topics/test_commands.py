@@ -3,7 +3,7 @@ import pytest
 from _cluster import fetch
 from _locks import fields, surely
 from _resp import encode, pipeline
-from _tap import poll
+from _tap import PATIENCE, poll
 from _topics import create, findings, is_error, page_of, read, read_all, transaction, values
 from _users import add_user, close, http_as, logged_in
 from kafka.partitioner.default import murmur2
@@ -19,7 +19,7 @@ def node(start_node):
 
 @pytest.fixture
 def client(node):
-    with node.resp_client(60) as connection:
+    with node.resp_client(PATIENCE) as connection:
         yield connection
 
 
@@ -87,13 +87,13 @@ def test_large_records_come_a_few_at_a_time(node, client):
 def wait_in(node, reader, name, *options):
     own = reader.call("CLIENT", "ID")
     reader.send(encode("TOPIC.READ", name, "WAIT", 0, *options))
-    poll(lambda: node.metric("asterias_resp_blocked_clients") >= 1, 60, "the reader waits")
+    poll(lambda: node.metric("asterias_resp_blocked_clients") >= 1, PATIENCE, "the reader waits")
     return own
 
 
 def test_a_waiting_read_hears_of_appends_growth_deletion_and_unblock(node, client):
     create(node, "waits")
-    with node.resp_client(60) as reader:
+    with node.resp_client(PATIENCE) as reader:
         assert list(read(node, "waits", "WAIT", 1).values()) == [b"0:0", None, []]
         wait_in(node, reader, "waits")
         client.call("TOPIC.APPEND", "waits", "one")
@@ -108,7 +108,7 @@ def test_a_waiting_read_hears_of_appends_growth_deletion_and_unblock(node, clien
         client.call("TOPIC.DELETE", "waits")
         assert is_error(reader.reply(), "NOTFOUND")
         wait_in(node, reader, "first")
-    poll(lambda: node.metric("asterias_resp_blocked_clients") == 0, 60, "the wait has ended")
+    poll(lambda: node.metric("asterias_resp_blocked_clients") == 0, PATIENCE, "the wait has ended")
 
 
 def test_a_transaction_with_topics_is_all_or_nothing(node, client):
@@ -178,12 +178,12 @@ def test_a_group_that_has_missed_records_is_told_and_shown(node, client):
     (group,) = map(fields, client.call("TOPIC.GROUPS", "lags"))
     assert (group["lag"], group["missed"], group["members"]) == (2, 2, 0)
     assert is_error(surely(node, "TOPIC.READ", "lags", "GROUP", 'slow"'), "TOPIC.RESET")
-    page = fetch(node.http, "/metrics/topics?prefix=lags", 60)
+    page = fetch(node.http, "/metrics/topics?prefix=lags", PATIENCE)
     assert 'asterias_topic_group_lag{topic="lags",group="slow\\""} 2\n' in page
     assert 'asterias_topic_appended_total{topic="lags"} 5\n' in page and '"first"' not in page
-    poll(lambda: "in lags (2 records)" in findings(node), 60, "why names the group")
+    poll(lambda: "in lags (2 records)" in findings(node), PATIENCE, "why names the group")
     assert client.call("TOPIC.FORGET", "lags", 'slow"') == 1
-    poll(lambda: "in lags" not in findings(node), 60, "why is content")
+    poll(lambda: "in lags" not in findings(node), PATIENCE, "why is content")
 
 
 @pytest.mark.cluster(nodes=1)

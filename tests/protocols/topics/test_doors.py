@@ -9,6 +9,7 @@ from _background import Child
 from _cli import CHECK_FAILED, FAILED, USAGE, line_of, printed, told
 from _http import Http
 from _locks import surely
+from _tap import PATIENCE
 from _topics import create, read, values
 
 
@@ -106,16 +107,16 @@ def test_a_read_leaves_out_what_kafkas_transactions_have_not_committed(node):
     create(node, "mixed")
     settings = {"transactional.id": "t", "compression.type": "zstd"}
     producer = confluent_kafka.Producer({"bootstrap.servers": "%s:%d" % node.kafka, **settings})
-    producer.init_transactions(60)
-    producer.list_topics("mixed", 60)
+    producer.init_transactions(PATIENCE)
+    producer.list_topics("mixed", PATIENCE)
     for value, end in ((b"aborted", producer.abort_transaction), (b"kept", None)):
         producer.begin_transaction()
         producer.produce("mixed", value)
-        assert producer.flush(60) == 0
+        assert producer.flush(PATIENCE) == 0
         if end:
             end(60)
     surely(node, "TOPIC.APPEND", "mixed", "plain")
     assert values(read(node, "mixed")) == []
     assert values(read(node, "mixed", "UNCOMMITTED")) == [b"aborted", b"kept", b"plain"]
-    producer.commit_transaction(60)
+    producer.commit_transaction(PATIENCE)
     assert values(read(node, "mixed", "WAIT", 0)) == [b"kept", b"plain"]

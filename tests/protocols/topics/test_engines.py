@@ -4,6 +4,7 @@ import pathlib
 import pytest
 from _cluster import run
 from _locks import surely
+from _tap import LONG_PATIENCE, PATIENCE
 from _topics import create, read_all
 
 
@@ -15,9 +16,9 @@ def append(node, records):
 
 def write_tables(cluster, directory):
     """A backup makes each leader hand its entries to the engine, and an orderly end flushes it."""
-    run("backup", directory, "--node", cluster.endpoints(), timeout=300, code=0)
+    run("backup", directory, "--node", cluster.endpoints(), timeout=LONG_PATIENCE, code=0)
     for node in cluster.nodes:
-        assert node.terminate(60) == 0
+        assert node.terminate(PATIENCE) == 0
 
 
 def tables_hold(directory, text):

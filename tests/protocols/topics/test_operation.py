@@ -6,12 +6,12 @@ import pytest
 from _cluster import run
 from _locks import surely
 from _released import FOLDER, Released
-from _tap import poll
+from _tap import LONG_PATIENCE, PATIENCE, SHORT_PATIENCE, poll
 from _topics import create, findings, is_error, read, read_all, values
 
 
 def archive(verb, cluster, directory):
-    run(verb, directory, "--node", cluster.endpoints(), timeout=300, code=0)
+    run(verb, directory, "--node", cluster.endpoints(), timeout=LONG_PATIENCE, code=0)
 
 
 def logs_of(cluster):
@@ -27,32 +27,36 @@ def test_a_restored_topic_reports_a_gap_and_gets_the_new_changes(start_cluster, 
 
     old.keyspace("set", "default", "--history", "on")
     words = "TOPIC.CREATE changes KEYSPACE default".split()
-    poll(lambda: surely(old.nodes[0], *words) in (0, 1), 60, "the topic is created")
+    poll(lambda: surely(old.nodes[0], *words) in (0, 1), PATIENCE, "the topic is created")
     surely(old.nodes[0], "ASTERIAS.REQUEST", "a", 1, "SET", "before", 1)
-    poll(lambda: events(old) == ["before"], 60, "the change has arrived")
+    poll(lambda: events(old) == ["before"], PATIENCE, "the change has arrived")
     archive("backup", old, tmp_path / "saved")
     archive("restore", new, tmp_path / "saved")
-    poll(lambda: events(new)[:2] == ["before", "gap"], 60, "the gap has arrived")
+    poll(lambda: events(new)[:2] == ["before", "gap"], PATIENCE, "the gap has arrived")
     surely(new.nodes[0], "SET", "after", 1)
-    poll(lambda: events(new)[-1] == "after", 60, "the new change has arrived")
+    poll(lambda: events(new)[-1] == "after", PATIENCE, "the new change has arrived")
 
 
 @pytest.mark.cluster(nodes=1)
 def test_a_full_quota_refuses_only_appends_and_speaks_of_no_keys(cluster, node):
     create(node, "full")
     surely(node, "TOPIC.APPEND", "full", bytes(50_000))
-    (log,) = poll(lambda: logs_of(cluster), 60, "the keyspace of the partition")
+    (log,) = poll(lambda: logs_of(cluster), PATIENCE, "the keyspace of the partition")
     cluster.keyspace("set", log, "--bytes-max", "10KiB")
     refusal = poll(
         lambda: is_error(reply := surely(node, "TOPIC.APPEND", "full", "v"), "OOM") and str(reply),
-        60,
+        PATIENCE,
         "the quota holds",
     )
     assert "delete keys" not in refusal and "asterias why" in refusal
     assert values(read(node, "full", "GROUP", "g"))[0] == bytes(50_000)
     assert surely(node, "TOPIC.COMMIT", "full", "g", "0:1") == "OK"
     assert surely(node, "TOPIC.TRIM", "full", 1) == b"0:1"
-    poll(lambda: isinstance(surely(node, "TOPIC.APPEND", "full", "v"), list), 60, "there is room")
+    poll(
+        lambda: isinstance(surely(node, "TOPIC.APPEND", "full", "v"), list),
+        PATIENCE,
+        "there is room",
+    )
 
 
 @pytest.fixture
@@ -66,7 +70,7 @@ def in_parts(request):
 @pytest.mark.parametrize("in_parts", ["holes"], indirect=True)
 def test_a_topic_that_has_lost_a_partition_is_named_with_the_way_out(in_parts):
     (node,), log = in_parts.nodes, "@topics.7"
-    poll(lambda: "holed has lost partitions" in findings(node), 60, "why names the topic")
+    poll(lambda: "holed has lost partitions" in findings(node), PATIENCE, "why names the topic")
     for command in ("TOPIC.READ", "TOPIC.INFO"):
         assert is_error(surely(node, command, "holed"), f"because the keyspace {log} was dropped")
     for change in (["PARTITIONS", 3], ["SET", "retention.ms", "1h"]):
@@ -74,18 +78,18 @@ def test_a_topic_that_has_lost_a_partition_is_named_with_the_way_out(in_parts):
     assert surely(node, "TOPIC.DELETE", "holed") == "OK"
     create(node, "holed", "PARTITIONS", 2)
     assert read(node, "holed")["cursor"] == b"0:0,1:0"
-    poll(lambda: "holed" not in findings(node), 60, "why is content")
+    poll(lambda: "holed" not in findings(node), PATIENCE, "why is content")
 
 
 @pytest.mark.parametrize("in_parts", ["headless"], indirect=True)
 def test_the_records_that_a_dropped_list_has_left_are_named_and_can_be_deleted(in_parts):
     (node,) = in_parts.nodes
-    poll(lambda: "asterias topic delete left" in findings(node), 60, "why names the topic")
+    poll(lambda: "asterias topic delete left" in findings(node), PATIENCE, "why names the topic")
     assert is_error(surely(node, "TOPIC.DELETE", "other"), "there is no topic")
     assert len(logs_of(in_parts)) == 2
     assert surely(node, "TOPIC.DELETE", "left") == "OK"
     assert is_error(surely(node, "TOPIC.DELETE", "left"), "there is no topic")
-    poll(lambda: "left" not in findings(node), 60, "why is content")
+    poll(lambda: "left" not in findings(node), PATIENCE, "why is content")
 
 
 @pytest.mark.parametrize("in_parts", ["headless"], indirect=True)
@@ -104,7 +108,7 @@ def test_the_records_of_a_dropped_list_are_named_while_the_groups_have_no_leader
     def codes():
         return {one["code"] for one in json.loads(findings(node))["findings"]}
 
-    poll(lambda: {"election-pending", "topic-orphaned"} <= codes(), 20, "both findings")
+    poll(lambda: {"election-pending", "topic-orphaned"} <= codes(), SHORT_PATIENCE, "both findings")
 
 
 @pytest.mark.cluster(nodes=1)

@@ -13,7 +13,7 @@ from _flows import definition, ended
 from _http import Http
 from _locks import surely
 from _mqtt import Client
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import certificates
 from _traces import (
     CLIENT,
@@ -74,7 +74,7 @@ def test_one_trace_goes_through_a_call_a_queue_a_topic_and_a_flow(node, collecto
     mailer = [*shop, "POST /v1/command", "send orders", "process orders", "POST mailer"]
     flow = [*mailer, "POST /v1/command", "start order"]
     bank = [*flow, "step order/pay", "POST bank"]
-    found = poll(lines, 30, "all spans", ignoring=KeyError)
+    found = poll(lines, SHORT_PATIENCE, "all spans", ignoring=KeyError)
     assert found == [[*flow, "step order/log", "send events"], shop, mailer, bank, bank]
 
     spans = collector.spans(trace)
@@ -137,7 +137,11 @@ def test_a_record_at_its_limit_loses_its_context_and_is_not_refused(node):
     own = ("HEADER", "traceparent", headers["traceparent"])
     assert isinstance(surely(node, "TOPIC.APPEND", "tight", "x" * 900, *own), Exception)
     assert Client(node.mqtt).publish("tight", "x" * 900, UserProperty=[*headers.items()]) == 0
-    poll(lambda: len(Http(node).call("TOPIC.READ", "tight", "FROM", 0)["records"]) == 3, 30, "feed")
+    poll(
+        lambda: len(Http(node).call("TOPIC.READ", "tight", "FROM", 0)["records"]) == 3,
+        SHORT_PATIENCE,
+        "feed",
+    )
 
 
 def test_mqtt_and_kafka_and_the_command_line_carry_the_context(node, tmp_path):
@@ -180,7 +184,7 @@ def test_a_call_over_the_http_port_has_one_parent(node, collector, prefer):
     name = "queued" if prefer else "direct"
     with service(node, name) as seen:
         Http(node, prefer=prefer, **headers).ask("POST", f"/v1/call/{name}/", "v")
-        (parent,) = poll(lambda: seen, 30, "the call")[0].headers.get_all("traceparent")
+        (parent,) = poll(lambda: seen, SHORT_PATIENCE, "the call")[0].headers.get_all("traceparent")
     between = ["start queued", "step queued/call"] if prefer else []
     spans = collector.await_spans(trace, 2 + len(between))
     assert ancestry(spans, parent) == ["POST /v1/call/*", *between, f"POST {name}"]
@@ -197,7 +201,7 @@ def test_a_batch_is_sent_again_only_if_otlp_allows_it(node, collector):
     for count, answer in enumerate([(200, one_rejected), (401, SECRET.encode())], 1):
         collector.troubles.append(lambda handler: handler.answer(*answer))
         trace = ping(node)
-        poll(lambda: dropped() == count, 30, "the dropped span")
+        poll(lambda: dropped() == count, SHORT_PATIENCE, "the dropped span")
     collector.await_spans(ping(node), 1)
     assert collector.spans(trace) == []
     why = finished(node, "why", "--json").stdout.decode()
@@ -212,7 +216,7 @@ def test_without_a_collector_the_context_travels_unchanged_and_outlives_a_restar
         {"signal": "never"},
     )
     start = "FLOW.START", "f", steps, "ID", "r"
-    poll(lambda: Http(node, **headers).command(*start).status == 200, 30, "the start")
+    poll(lambda: Http(node, **headers).command(*start).status == 200, PATIENCE, "the start")
     surely(node, "QUEUE.LIST")
     assert taken_headers(node, "first") == headers
     cluster.restart(node)

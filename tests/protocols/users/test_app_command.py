@@ -17,13 +17,12 @@ from _cli import REFUSED, USAGE
 from _cluster import Cluster
 from _http import Http, basic
 from _resp import Error, attempt, encode, pipeline, refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, http_as, logged_in, operate, order, password_of
 from kafka.protocol import commit
 
 pytestmark = pytest.mark.together
 
-PATIENCE = 60
 KINDS = "key", "queue", "topic", "file"
 
 

@@ -26,11 +26,10 @@ from _locks import code_of
 from _programs import JOBS, lacks_sandbox
 from _released import FOLDER, Released
 from _resp import Error, attempt
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import add_user, close, http_as, logged_in, operate, order, password_of
 from kafka.protocol import admin, commit
 
-PATIENCE = 60
 WORDS = {
     "PROGRAM": json.dumps({"command": ["false"]}),
     "ADDRESS": "127.0.0.1",

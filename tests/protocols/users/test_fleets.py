@@ -11,7 +11,7 @@ from _cluster import kill_together
 from _fleet import log_in_together, mosquitto_hash, secret_of, write_passwords
 from _mqtt import Client, eventually
 from _resp import refusal
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import close, logged_in, operate, order
 
 NOT_AUTHORIZED = 0x87
@@ -40,7 +40,9 @@ def test_many_users_reach_all_nodes_and_log_in_without_a_majority(start_cluster,
     first, second, third = cluster.nodes
     close(cluster)
     import_mosquitto(first, write_passwords(tmp_path / "passwords", 1200))
-    poll(lambda: third.metric("asterias_users_stored") == 1202, 20, "the users on another node")
+    poll(
+        lambda: third.metric("asterias_users_stored") == 1202, PATIENCE, "the users on another node"
+    )
     page = order(third, "user", "list", "--prefix", "dev11", "--limit", "100")
     rest = order(third, "user", "list", "--prefix", "dev11", "--after", page["next"])
     assert (len(page["users"]), len(rest["users"]), "next" in rest) == (100, 11, False)
@@ -56,11 +58,11 @@ def test_many_users_reach_all_nodes_and_log_in_without_a_majority(start_cluster,
     order(second, "user", "remove", "dev7")
     assert sum(before[name] != content for name, content in pages().items()) == 1
     third.start()
-    poll(lambda: admits(third, 8) and not admits(third, 7), 30, "the missed change", OSError)
+    poll(lambda: admits(third, 8) and not admits(third, 7), PATIENCE, "the missed change", OSError)
 
     kill_together(cluster.nodes)
     second.start()
-    poll(lambda: admits(second, 1199), 30, "a login without a majority", OSError)
+    poll(lambda: admits(second, 1199), PATIENCE, "a login without a majority", OSError)
     assert not admits(second, 6) and not admits(second, 7)
 
 

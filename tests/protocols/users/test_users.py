@@ -15,7 +15,7 @@ import redis
 from _cluster import ASTERIAS, HOST, fetch, free_ports, run
 from _http import Http, basic
 from _resp import Closed, Resp, encode, refusal
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _tls import openssl
 from _users import add_user, close, http_as, logged_in, operate, order, password_of
 
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.cluster(nodes=1)
 
 def stream(node, path, authorization=None):
     """The lines of an event stream, behind its head."""
-    link = socket.create_connection(node.http, timeout=30)
+    link = socket.create_connection(node.http, timeout=SHORT_PATIENCE)
     login = f"Authorization: {authorization}\r\n" if authorization else ""
     link.sendall(f"GET {path} HTTP/1.0\r\nAccept: text/event-stream\r\n{login}\r\n".encode())
     lines = link.makefile("rb")
@@ -34,11 +34,20 @@ def stream(node, path, authorization=None):
 
 
 def wait_until_ready(node, user=None):
-    poll(lambda: http_as(node, user).ask("GET", "/readyz").status == 200, 30, "a restart", OSError)
+    poll(
+        lambda: http_as(node, user).ask("GET", "/readyz").status == 200,
+        PATIENCE,
+        "a restart",
+        OSError,
+    )
 
 
 def wait_until_blocked(node, count):
-    poll(lambda: node.metric("asterias_resp_blocked_clients") == count, 20, "waiting clients")
+    poll(
+        lambda: node.metric("asterias_resp_blocked_clients") == count,
+        SHORT_PATIENCE,
+        "waiting clients",
+    )
 
 
 @pytest.mark.cluster(nodes=3)
@@ -154,7 +163,7 @@ def test_a_token_logs_in_until_it_is_revoked_or_expires(cluster, node):
     events.read()
     assert Http(node, authorization=f"Bearer {token}").ask("GET", "/v1/whoami").status == 401
 
-    short = node.resp_client(30)
+    short = node.resp_client()
     short.call("AUTH", "bot", order(node, "user", "token", "bot", "--expires", "3s")["token"])
     assert short.at_end()
 
@@ -211,7 +220,11 @@ def test_limits_hold_for_a_user_over_shards_and_ports(cluster, node):
     assert "connections-max" in refusal(node.resp_client(), "AUTH", "few", password_of("few"))
     http_as(node, "few").command("PING").refused(429, "connections-max")
     seated.pop().close()
-    poll(lambda: http_as(node, "few").command("PING").status == 200, 20, "a free connection")
+    poll(
+        lambda: http_as(node, "few").command("PING").status == 200,
+        SHORT_PATIENCE,
+        "a free connection",
+    )
 
     add_user(node, "slow", "--role", "writer", "--commands-per-second", 100)
     client = logged_in(node, "slow")
@@ -221,7 +234,11 @@ def test_limits_hold_for_a_user_over_shards_and_ports(cluster, node):
     assert (delayed["what"], delayed["door"]) == ("commands-per-second", "resp")
     order(node, "user", "set", "slow", "--commands-per-second", 1)
     web = http_as(node, "slow")
-    poll(lambda: web.ask("POST", "/v1/transaction", 100 * [["PING"]]).status == 200, 20, "a turn")
+    poll(
+        lambda: web.ask("POST", "/v1/transaction", 100 * [["PING"]]).status == 200,
+        SHORT_PATIENCE,
+        "a turn",
+    )
     web.command("PING").refused(429, "THROTTLED")
 
 
@@ -236,7 +253,7 @@ def test_a_lost_password_is_reset_through_the_data_directory(cluster, node):
 
 def test_a_reset_leaves_out_scram_for_a_node_of_an_earlier_release(tmp_path):
     def refuse_scram():
-        poll(request.exists, 20, "a request")
+        poll(request.exists, PATIENCE, "a request")
         _, given = request.read_text().split()
         request.unlink()
         error = "Error in ACL SETUSER modifier '#(redacted)': this is no hash of asterias user hash"
@@ -337,7 +354,7 @@ def test_the_audit_log_says_who_did_what_and_shows_no_secret(start_cluster, tmp_
     assert ("login", "ann", "login", "token " + token.split("_")[1], 1) in brief
     assert any(e["what"].startswith("POST /v1/keyspace") and e["user"] == "root" for e in events)
     assert all(event["from"].startswith("127.0.0.1:") for event in events)
-    poll(lambda: "/v1/keyspace" in path.read_text(), 20, "the line in the file")
+    poll(lambda: "/v1/keyspace" in path.read_text(), PATIENCE, "the line in the file")
     assert all(json.loads(line)["kind"] for line in path.read_text().splitlines())
 
     monitored = ""
@@ -438,7 +455,7 @@ def test_a_password_that_waits_in_a_transaction_is_checked_again(cluster, node):
     # Each wrong password delays EXEC twice as long, and the first shows that the right one is past.
     wrong = 5 * encode("AUTH", "ann", "wrong")
     ann.send(encode("MULTI") + encode("AUTH", "ann", password_of("ann")) + wrong + encode("EXEC"))
-    poll(lambda: root.call("ACL", "LOG"), 20, "the first wrong password")
+    poll(lambda: root.call("ACL", "LOG"), PATIENCE, "the first wrong password")
     root.call("ACL", "SETUSER", "ann", "resetpass", "#" + 64 * "0")
     replies = [ann.reply() for _ in range(8)]
     assert [str(reply).split()[0] for reply in replies[-1]] == 6 * ["WRONGPASS"]
@@ -481,7 +498,7 @@ def test_a_node_that_joins_knows_the_users_before_its_first_client(cluster, tmp_
     late = cluster.new_node()
     cluster.nodes.append(late)
     late.start()
-    first_client = poll(late.resp_client, 30, "the Redis port", ignoring=OSError)
+    first_client = poll(late.resp_client, PATIENCE, "the Redis port", ignoring=OSError)
     assert refusal(first_client, "PING").startswith("NOAUTH")
     wait_until_ready(late)
     login = ["--node", "%s:%d" % late.resp, "--user", "saver"]
