@@ -29,6 +29,9 @@ CLOSED: Any = ()  # stands for the address of a door that is not open
 # The optional ports.
 DOORS = ("etcd", "dns", "amqp", "management", "mqtt", "kafka", "proxy", "s3", "sql", "sql_read")
 DOORS += ("consul",)
+# For clusters with commands that a busy machine can delay beyond the default of 5 s.
+COMMAND_TIMEOUT = f"{PATIENCE // 2}s"
+PATIENT = ["--command-timeout", COMMAND_TIMEOUT]
 
 
 def port_is_free(port):

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from typing import IO, Any
 
 from _background import Child
-from _cluster import HOST, free_ports
+from _cluster import HOST, PATIENT, free_ports
 from _tap import PATIENCE, poll
 
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # its handlers may hang when a test starts a process
@@ -22,7 +22,7 @@ os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # its handlers may hang when a tes
 Address = tuple[str, int]
 Message = dict[str, Any]
 # For Cluster: a command outlasts a machine that stands still for some seconds.
-WITH_PORT: dict[str, Any] = {"etcd": True, "options": ["--command-timeout", "30s"]}
+WITH_PORT: dict[str, Any] = {"etcd": True, "options": PATIENT}
 NO_PROXY = [("grpc.enable_http_proxy", 0)]
 
 

@@ -10,7 +10,7 @@ import uuid
 
 import _kafka_messages
 import confluent_kafka
-from _cluster import Cluster, run
+from _cluster import PATIENT, Cluster, run
 from _tap import PATIENCE, poll
 from kafka.protocol import admin, fetch, metadata, offset, produce
 from kafka.record.default_records import DefaultRecordBatchBuilder
@@ -166,7 +166,7 @@ def wait_for_brokers(cluster):
 @contextlib.contextmanager
 def serving_topics(nodes, **arguments):
     """A cluster for many tests, in which all groups of logs exist."""
-    arguments.setdefault("options", ["--command-timeout", "30s"])
+    arguments.setdefault("options", PATIENT)
     with Cluster(nodes=nodes, kafka=True, **arguments) as cluster:
         with Wire(cluster.nodes[0]) as wire:
             wire.create(8, name="first")

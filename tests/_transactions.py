@@ -10,7 +10,7 @@ import time
 
 from _background import beside
 from _backup import ask, done, resp, write
-from _cluster import Cluster, run
+from _cluster import PATIENT, Cluster, run
 from _load import NEVER_HAPPENED, History, check_history, judge
 from _moves import has_partitions, order_and_kill
 from _resp import Error, Resp, pipeline
@@ -247,7 +247,7 @@ class Trial:
 
     def read_backups(self):
         """The content of a backup goes into the history as what was read while it was made."""
-        with Cluster(nodes=1, options=["--command-timeout", "60s"]) as new:
+        with Cluster(nodes=1, options=PATIENT) as new:
             for name, begun, ended in self.backups:
                 words = ("restore", self.directory, "--id", name, "--timeout", PATIENCE)
                 done(*words, *resp(new), timeout=PATIENCE)

@@ -6,12 +6,12 @@ import pytest
 from _background import beside
 from _backup import ask, content_of, done, http, refused, resp, same, write
 from _cli import REFUSED
+from _cluster import PATIENT
 from _http import Http
 from _resp import Error
 from _tap import PATIENCE, poll
 
 ACCOUNTS = [f"{prefix}account{i}" for prefix in ("", "bank:") for i in range(6)]
-PATIENT = ["--command-timeout", "60s"]
 SLOW = ("--timeout", 120)
 HOLD, FREEZE, RELEASE = 4, 5, 6
 

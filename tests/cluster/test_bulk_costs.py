@@ -4,6 +4,7 @@ import pathlib
 
 import confluent_kafka
 import pytest
+from _cluster import PATIENT
 from _kafka import Wire, read_all, servers
 from _resp import pipeline
 from _tap import PATIENCE, poll
@@ -35,7 +36,7 @@ def produce(node) -> list[bytes]:
 
 @pytest.fixture
 def node(start_cluster):
-    node = start_cluster(nodes=1, kafka=True, options=[*SMALL, "--command-timeout", "30s"]).nodes[0]
+    node = start_cluster(nodes=1, kafka=True, options=[*SMALL, *PATIENT]).nodes[0]
     with Wire(node) as wire:
         wire.create(PARTITIONS, name="large")
     return node

@@ -8,7 +8,7 @@ import _kafka
 import confluent_kafka
 import pytest
 from _cli import asterias, told
-from _cluster import Cluster, Node, run
+from _cluster import PATIENT, Cluster, Node, run
 from _locks import fields, surely
 from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _topics import create, findings, read, read_all, values
@@ -69,7 +69,7 @@ def expect_everything(node: Node) -> None:
 def test_new_data_spreads_when_a_node_joins_and_fits_into_a_smaller_cluster(
     start_cluster: Start, tmp_path: pathlib.Path
 ) -> None:
-    cluster = start_cluster(shards=2, kafka=True, options=["--command-timeout", "30s"])
+    cluster = start_cluster(shards=2, kafka=True, options=PATIENT)
     node = cluster.nodes[0]
     fill_old(node)
     assert groups_of(node, "@topics") == groups_of(node, "@files") == 8

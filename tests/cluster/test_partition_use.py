@@ -1,13 +1,12 @@
 """Partitions share a size limit, follow size and load, and show which keys stand out."""
 import pytest
-from _cluster import run
+from _cluster import PATIENT, run
 from _http import Http
 from _resp import Error, attempt, send
 from _tap import PATIENCE, poll
 
 LIMIT = 400_000
 VALUE = 1000 * "x"
-PATIENT = ["--command-timeout", "60s"]
 pytestmark = pytest.mark.cluster(options=PATIENT)
 
 

@@ -5,13 +5,12 @@ import random
 
 import pytest
 from _background import beside
-from _cluster import run
+from _cluster import PATIENT, run
 from _resp import encode, send
 from _tap import PATIENCE, poll
 
 KEYS = 3000
 # A starved machine must not pass for an error of the move.
-PATIENT = ["--command-timeout", "60s"]
 pytestmark = pytest.mark.cluster(options=PATIENT)
 
 

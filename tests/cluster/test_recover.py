@@ -5,7 +5,7 @@ import pty
 import shutil
 
 import pytest
-from _cluster import kill_together, run
+from _cluster import PATIENT, kill_together, run
 from _http import Http
 from _moves import has_partitions, order_and_kill
 from _resp import send
@@ -209,7 +209,7 @@ def expect_all_keys(node, values):
 
 
 # The first node is lost early, so the survivor has each entry that is committed from then on.
-@pytest.mark.cluster(options=["--command-timeout", "60s"])
+@pytest.mark.cluster(options=PATIENT)
 @pytest.mark.parametrize("phase", [None, "copying", "retiring", "handed over"])
 def test_partitions_are_recovered_and_their_move_goes_on(cluster, phase):
     values = fill_partitions(cluster)

@@ -9,7 +9,7 @@ import _s3
 import etcd3
 import pytest
 from _cli import asterias
-from _cluster import run
+from _cluster import PATIENT, run
 from _kafka import read_all, servers
 from _locks import fields, surely
 from _released import FOLDER, Released, unpack_backups
@@ -60,7 +60,7 @@ def node(request, release, start_cluster, tmp_path, monkeypatch):
     cluster = Released(archive, CLUSTERS[release])
     for one in cluster.nodes:
         one.open_doors(*DOORS)
-        one.options = [*one.options, "--command-timeout", "60s"]
+        one.options = [*one.options, *PATIENT]
     cluster.nodes[0].join = cluster.nodes[1]  # all have new addresses
     with cluster:
         if request.param == "finalized" and release == "ea56268":

@@ -12,7 +12,7 @@ import etcd3
 import pytest
 import redis
 from _cli import asterias
-from _cluster import fetch_json
+from _cluster import PATIENT, fetch_json
 from _locks import lease, next_token, surely
 from _released import RELEASES, Released, content, differences
 from _tap import PATIENCE, poll
@@ -131,7 +131,7 @@ def test_an_upgraded_cluster_serves_every_facet_and_keeps_its_data(archive, name
     cluster = Released(archive, name)
     for node in cluster.nodes:
         node.open_doors("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3")
-        node.options = [*node.options, "--jobs", "--jobs-nice", "0", "--command-timeout", "60s"]
+        node.options = [*node.options, "--jobs", "--jobs-nice", "0", *PATIENT]
     with cluster:
         cluster.finalize()
         writer, _, reader = cluster.nodes

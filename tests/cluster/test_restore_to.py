@@ -10,7 +10,7 @@ import pytest
 from _background import beside, counts_until
 from _backup import Running, ask, content_of, done, refused, resp, same, write
 from _cli import CHECK_FAILED, REFUSED, USAGE, told
-from _cluster import run
+from _cluster import PATIENT, run
 from _locks import fields
 from _modes import create
 from _tap import PATIENCE, poll
@@ -18,7 +18,6 @@ from _topics import read_all
 
 pytestmark = pytest.mark.together
 ACCOUNTS = [f"{prefix}account{i}" for prefix in ("", "bank:") for i in range(4)]
-PATIENT = ["--command-timeout", "60s"]
 
 
 def text_of(millis, hours=0):

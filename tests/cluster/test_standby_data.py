@@ -6,12 +6,12 @@ import random
 import pytest
 from _background import beside, counts_until
 from _cli import REFUSED
-from _cluster import run
+from _cluster import PATIENT, run
 from _resp import Error, send
 from _sites import Standby, await_copy, site
 from _tap import PATIENCE, poll
 
-OPTIONS = ("--moment-interval", "50ms", "--command-timeout", "60s")
+OPTIONS = ("--moment-interval", "50ms", *PATIENT)
 ACCOUNTS = [f"{keyspace}:{number}" for keyspace in ("north", "south") for number in range(3)]
 PASSING = (OSError, Error)
 

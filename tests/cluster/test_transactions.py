@@ -4,13 +4,12 @@ import contextlib
 import random
 
 import pytest
-from _cluster import run
+from _cluster import PATIENT, run
 from _resp import Error, encode, send
 from _tap import PATIENCE, poll
 
 ACCOUNTS = [f"{prefix}account{i}" for prefix in ("", "bank:") for i in range(5)]
 MANY = range(3000)
-PATIENT = ["--command-timeout", "60s"]
 CROSSED = "asterias_transaction_commands_total"
 
 

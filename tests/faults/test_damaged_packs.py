@@ -4,6 +4,7 @@ import pathlib
 
 import pytest
 from _cli import asterias, finished
+from _cluster import PATIENT
 from _damage import flip
 from _locks import surely
 from _tap import PATIENCE, SHORT_PATIENCE, poll
@@ -28,7 +29,7 @@ def chunks_of(node):
 
 @pytest.mark.long
 def test_a_flipped_a_torn_and_a_missing_pack_are_replaced(start_cluster):
-    cluster = start_cluster(options=["--command-timeout", "30s"])
+    cluster = start_cluster(options=PATIENT)
     healthy, victim, _ = cluster.nodes
     content = os.urandom(3 * MIB)
     chunks = sorted(content[at : at + MIB] for at in range(0, len(content), MIB))

@@ -3,11 +3,11 @@ import concurrent.futures
 
 import pytest
 from _background import beside
+from _cluster import PATIENT
 from _feed import keep_history, page, read
 from _tap import PATIENCE, poll
 
 # A starved machine must not pass for an error of the move.
-PATIENT = ["--command-timeout", "60s"]
 pytestmark = pytest.mark.cluster(nodes=1, shards=2, options=PATIENT)
 KEYS = [f"k{i}" for i in range(12)]
 

@@ -2,7 +2,7 @@
 import struct
 
 import pytest
-from _cluster import fetch
+from _cluster import PATIENT, fetch
 from _kafka import Wire, batch, kcat, new_name, serving_topics, text
 from _resp import Error
 from _tap import PATIENCE, poll
@@ -14,7 +14,7 @@ HOUR = 3_600_000
 
 @pytest.fixture(scope="module")
 def lasting():
-    options = ["--kafka-transaction-timeout-max", "1h", "--command-timeout", "30s"]
+    options = ["--kafka-transaction-timeout-max", "1h", *PATIENT]
     with serving_topics(1, options=options) as started:
         with Wire(started.nodes[0]) as wire:
             poll(lambda: commit(wire, "warm", "first", 0) == 0, PATIENCE, "the coordinator")

@@ -7,6 +7,7 @@ import hmac
 import confluent_kafka
 import kafka
 import pytest
+from _cluster import PATIENT
 from _kafka import Wire, batch, servers, serving_topics
 from _resp import refusal
 from _tap import PATIENCE, poll
@@ -23,7 +24,7 @@ WRONG = (58, "Authentication failed: wrong user or password")
 @pytest.fixture(scope="module")
 def secured(tmp_path_factory):
     saved = tmp_path_factory.mktemp("rights") / "users.acl"
-    options = ["--command-timeout", "30s", "--aclfile", str(saved)]
+    options = [*PATIENT, "--aclfile", str(saved)]
     with serving_topics(1, shards=2, options=options) as cluster:
         close(cluster)
         yield cluster

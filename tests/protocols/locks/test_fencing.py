@@ -4,7 +4,7 @@ import time
 import pytest
 from _cli import asterias
 from _clock import WallClock
-from _cluster import Cluster, kill_together, run
+from _cluster import PATIENT, Cluster, kill_together, run
 from _http import Http
 from _locks import code_of, lease, next_token, surely
 from _released import FOLDER, Released
@@ -65,7 +65,7 @@ def test_marks_follow_the_keys_over_a_split_a_merge_and_a_move(cluster, node):
     assert fenced(node, third, "SET", "cart:a", 1) == "OK"
 
 
-@pytest.mark.cluster(nodes=1, options=["--command-timeout", "30s"])
+@pytest.mark.cluster(nodes=1, options=PATIENT)
 def test_marks_count_for_the_quota_until_their_era_ends(cluster, node):
     token = next_token(node, "job")
     names = [f"{number:0468}" for number in range(2200)]  # a mark takes 32 bytes more

@@ -1,12 +1,12 @@
 """Large and busy collections, and keyspaces with a size limit."""
 import pytest
 import redis
-from _cluster import fetch
+from _cluster import PATIENT, fetch
 from _redis8 import has_code
 from _tap import PATIENCE, poll
 
 # On a busy machine, the largest commands may take longer than the default limit.
-pytestmark = [pytest.mark.cluster(options=["--command-timeout", "50s"]), pytest.mark.long]
+pytestmark = [pytest.mark.cluster(options=PATIENT), pytest.mark.long]
 
 
 @pytest.fixture

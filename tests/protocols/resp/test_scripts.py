@@ -7,7 +7,7 @@ import pytest
 import redis
 from _background import beside
 from _cli import asterias
-from _cluster import run
+from _cluster import PATIENT, run
 from _redis8 import has_code
 from _replicas import change_replica
 from _resp import Error, send
@@ -18,8 +18,8 @@ COUNT = "return redis.call('incr', KEYS[1])"
 FILL = "local s = 'x' while true do s = s .. s end"
 TIMEOUTS = "asterias_group_script_timeouts_total"
 # On a busy machine only script-timeout may end a script, and only where a test lowers it.
-PATIENT = ["--command-timeout", "60s", "--script-timeout", "30s"]
-pytestmark = pytest.mark.cluster(options=PATIENT)
+OPTIONS = [*PATIENT, "--script-timeout", "30s"]
+pytestmark = pytest.mark.cluster(options=OPTIONS)
 
 
 def digest(script):
@@ -59,7 +59,7 @@ def test_what_is_loaded_outlives_flushes_restarts_and_a_restore(cluster, start_c
     expect_loaded(target.nodes[0])
 
 
-@pytest.mark.cluster(keyspaces=["app"], options=PATIENT)
+@pytest.mark.cluster(keyspaces=["app"], options=OPTIONS)
 def test_a_script_runs_in_the_keyspace_of_its_keys(cluster):
     one, other = cluster.nodes[0].resp, cluster.nodes[1].resp
     call, by_digest = ("FCALL", "f", 1, "app:k"), ("EVALSHA", digest(COUNT), 1, "app:n")
@@ -90,7 +90,7 @@ def test_a_script_runs_in_the_keyspace_of_its_keys(cluster):
     )
 
 
-@pytest.mark.cluster(options=[*PATIENT, "--balance", "off"])
+@pytest.mark.cluster(options=[*OPTIONS, "--balance", "off"])
 def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster):
     leader, term = cluster.leader(), cluster.groups()["default"]
     endless = [
@@ -123,7 +123,7 @@ def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster)
     assert "a script was ended at script-timeout" in why.stdout
 
 
-@pytest.mark.cluster(nodes=1, options=PATIENT)
+@pytest.mark.cluster(nodes=1, options=OPTIONS)
 def test_a_long_script_sees_recent_writes_and_keeps_a_key_that_expires_meanwhile(node):
     fill = ("HSET", "h", *(word for number in range(300) for word in (number, number)))
     slow = """local function now() local t = redis.call('time') return t[1] * 1e3 + t[2] / 1e3 end
@@ -138,7 +138,7 @@ def test_a_long_script_sees_recent_writes_and_keeps_a_key_that_expires_meanwhile
     assert node.metric("asterias_group_background_commands_total") > 0
 
 
-@pytest.mark.cluster(nodes=1, options=PATIENT)
+@pytest.mark.cluster(nodes=1, options=OPTIONS)
 def test_a_cursor_of_a_script_is_good_for_the_next_one(cluster):
     with cluster.nodes[0].resp_client() as client:
         keys = {b"k%d" % number for number in range(50)}
@@ -171,7 +171,7 @@ def test_rights_and_limits_hold_inside_a_script(start_cluster, tmp_path):
     config = tmp_path / "node.toml"
     users = hashed("default", "all") + hashed("reader", "some")
     config.write_text(f'read-only-users = "reader"\nvalue-bytes-max = "2KiB"\n[users]\n{users}')
-    cluster = start_cluster(nodes=1, keyspaces=["small"], options=PATIENT)
+    cluster = start_cluster(nodes=1, keyspaces=["small"], options=OPTIONS)
     node = cluster.nodes[0]
     asterias(cluster.running()[0], "keyspace", "set", "small", "--bytes-max", "1MiB")
     node.kill()

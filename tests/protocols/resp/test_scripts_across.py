@@ -5,13 +5,14 @@ import itertools
 
 import pytest
 from _background import beside
+from _cluster import PATIENT
 from _locks import code_of, fields, surely
 from _resp import encode, pipeline, send
 from _tap import PATIENCE, SHORT_PATIENCE, poll
 
 pytestmark = [
     pytest.mark.together,
-    pytest.mark.cluster(nodes=1, keyspaces=["app"], options=["--command-timeout", "60s"]),
+    pytest.mark.cluster(nodes=1, keyspaces=["app"], options=PATIENT),
 ]
 CALL = "return redis.call(unpack(ARGV))"
 # A job queue in the manner of BullMQ: the key of a job follows from what the script reads.

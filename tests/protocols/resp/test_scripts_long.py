@@ -1,6 +1,7 @@
 """Scripts that leave the event loop: they outlast command-timeout, hold up others with BUSY, can be
 killed, and ask their node."""
 import pytest
+from _cluster import COMMAND_TIMEOUT, PATIENT
 from _resp import Error, encode, send
 from _tap import PATIENCE, SHORT_PATIENCE, poll
 
@@ -12,7 +13,7 @@ RUNS = "asterias_group_background_commands_total"
 @pytest.fixture(scope="module")
 def nodes(start_shared):
     """The leader of the keyspace `app`, and another node."""
-    options = ["--balance", "off", "--command-timeout", "60s"]
+    options = ["--balance", "off", *PATIENT]
     cluster = start_shared(keyspaces=["app"], options=options)
     return cluster.leader("app"), cluster.followers("app")[0]
 
@@ -27,7 +28,7 @@ def test_a_script_outlasts_the_patience_of_its_gateway(nodes):
         writer.send(encode("EVAL", wait + "return redis.call('incr', KEYS[1])", 1, "app:n"))
         writer.send(encode("INCR", "app:n"))
         replies = [reader.reply(), writer.reply(), writer.reply()]
-        nodes[1].call("CONFIG", "SET", "command-timeout", "60s")
+        nodes[1].call("CONFIG", "SET", "command-timeout", COMMAND_TIMEOUT)
     assert replies == [b"read", 1, 2]
 
 
@@ -44,7 +45,7 @@ def test_a_pipeline_with_more_work_than_the_timeout_fails_no_client(nodes):
             assert [batch.reply() for _ in range(51)] == [*range(21, 71), "OK"]
     finally:
         for node in nodes:
-            node.call("CONFIG", "SET", "command-timeout", "60s")
+            node.call("CONFIG", "SET", "command-timeout", COMMAND_TIMEOUT)
 
 
 def test_a_busy_script_is_killed_through_another_node_and_leaves_nothing(nodes):
