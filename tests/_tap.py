@@ -30,6 +30,11 @@ def shorten(value):
     return text if len(text) <= 300 else f"{text[:280]}... ({len(text)} characters)"
 
 
+def seed_or(default: int) -> int:
+    """$SEED, if it is set."""
+    return int(os.environ.get("SEED") or default)
+
+
 def poll(condition, seconds, what, ignoring=()):
     """Calls condition() until it answers something true, and returns that. An exception of the
     types `ignoring` counts as false."""

@@ -2,7 +2,6 @@
 import contextlib
 import os
 import pathlib
-import random
 import signal
 import tempfile
 import threading
@@ -15,7 +14,9 @@ pytest.register_assert_rewrite(*(path.stem for path in pathlib.Path(__file__).pa
 
 from _cluster import Cluster
 
-pytest_plugins = ["harness.memory_disk", "harness.namespaces", "harness.schedule", "harness.soak"]
+pytest_plugins = [
+    f"harness.{name}" for name in ("memory_disk", "namespaces", "schedule", "seeds", "soak")
+]
 
 
 def pytest_configure():
@@ -108,11 +109,3 @@ def scratch_directory():
     """The tests of the file run in a directory that is empty at first."""
     with tempfile.TemporaryDirectory(prefix="asterias-test-") as path, contextlib.chdir(path):
         yield
-
-
-@pytest.fixture
-def seed():
-    """A random seed, or $SEED. The output of a failed test shows it."""
-    number = int(os.environ.get("SEED") or random.SystemRandom().randrange(1 << 32))
-    print(f"SEED={number}")
-    return number

@@ -9,9 +9,9 @@ from _cli import REFUSED, USAGE
 from _cluster import fetch, free_ports, run
 from _growth import Growing, command, listed
 from _load import History, Load, judge, read_all
-from _tap import PATIENCE, poll
+from _tap import PATIENCE, poll, seed_or
 
-SEED = 25
+SEED = seed_or(25)
 
 
 def dangerous_and_wrong_commands_are_refused(cluster):

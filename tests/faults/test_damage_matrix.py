@@ -21,12 +21,12 @@ from _damage import (
     segments,
     whole_tables,
 )
-from _tap import PATIENCE, poll
+from _tap import PATIENCE, poll, seed_or
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
 SOAK = pytest.mark.soak("damage", shows="damage to any kind of byte on disk is refused or harmless")
-SEED, SAMPLE = 30, 8  # the short form damages this many places of each kind of file
+SEED, SAMPLE = seed_or(30), 8  # the short form damages this many places of each kind of file
 
 
 def value_of(i, version):

@@ -8,12 +8,12 @@ import shutil
 import pytest
 from _cluster import run
 from _damage import Patient, flip, serves
-from _tap import PATIENCE, poll
+from _tap import PATIENCE, poll, seed_or
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
 CONTENT = {f"key{i}": b"value%d." % i * 50 for i in range(300)}
-SEED = 20
+SEED = seed_or(20)
 
 
 def new_patient(start):

@@ -15,11 +15,12 @@ import pytest
 from _cluster import fetch
 from _frames import CALL, CALL_REPLY, FORWARD, FORWARD_REPLY, HELLO, RAFT, frame, hello
 from _resp import Error, Resp, encode, send
-from _tap import PATIENCE, SHORT_PATIENCE, poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll, seed_or
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
 MIB = 1 << 20
+SEED = seed_or(20)
 BAD_FRAMES = "asterias_rpc_bad_frames_total"
 GET_STATUS = b"GET /status HTTP/1.1\r\nHost: x\r\n"
 
@@ -183,7 +184,7 @@ def test_each_port_closes_on_the_protocol_of_another(node):
 
 
 def test_each_port_closes_on_tls_and_on_random_bytes(cluster, node):
-    context, outgoing, draw = ssl.create_default_context(), ssl.MemoryBIO(), random.Random(20)
+    context, outgoing, draw = ssl.create_default_context(), ssl.MemoryBIO(), random.Random(SEED)
     with pytest.raises(ssl.SSLWantReadError):
         context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="localhost").do_handshake()
     client_hello = outgoing.read()
@@ -274,7 +275,7 @@ def test_a_peer_with_an_unknown_number_or_that_of_the_node_is_told_why_it_is_ref
 
 
 def test_frames_of_a_member_with_random_bodies_end_no_node(cluster, node):
-    ours, draw = int(node.status()["cluster"]), random.Random(20)
+    ours, draw = int(node.status()["cluster"]), random.Random(SEED)
     greeting = hello(ours, cluster.nodes[1].status()["node"], shard=9)
     for kind in 20 * (HELLO, RAFT, FORWARD, FORWARD_REPLY, CALL, CALL_REPLY):
         bodies = [draw.randbytes(draw.choice((0, 1, 2, 9, 40, 300))) for _ in range(20)]

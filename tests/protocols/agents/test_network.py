@@ -1,5 +1,5 @@
 """Agents without servers: members, keys, events, searches and totals."""
-import os
+import random
 import socket
 
 import pytest
@@ -77,7 +77,7 @@ def test_a_recorded_datagram_shows_nothing_and_is_taken_once(agents):
         agents.add("--key-file", agents.key_file, "--tag", "role=treasury", "--join", join)
         greeting = tap.recv(2000)
         assert b"treasury" not in greeting
-        bad = [b"", b"\1", greeting[:33], os.urandom(9000)]
+        bad = [b"", b"\1", greeting[:33], random.randbytes(9000)]
         bad += [greeting[:i] + bytes([b ^ 1]) + greeting[i + 1 :] for i, b in enumerate(greeting)]
         for datagram in bad:
             tap.sendto(datagram, place)

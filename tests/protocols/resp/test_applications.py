@@ -12,7 +12,7 @@ import _jobs
 import pytest
 import redis
 import rq
-from _tap import PATIENCE, poll
+from _tap import PATIENCE, poll, seed_or
 
 STEPS = 20  # the least number of steps before the kill, and again after it
 HOUR = 3600
@@ -64,7 +64,7 @@ def test_two_rq_workers_run_each_job_once_and_keep_its_result_or_exception(clust
 
 def test_a_session_store_keeps_every_session_deadline_and_logout(cluster, steps):
     client, survivors = connect(cluster.leader()), cluster.followers()
-    sessions, draw = {}, random.Random(1)
+    sessions, draw = {}, random.Random(seed_or(1))
 
     def store(name, fields):
         if fields:
@@ -91,7 +91,7 @@ def test_a_session_store_keeps_every_session_deadline_and_logout(cluster, steps)
 
 
 def test_a_leaderboard_counts_each_point_once_and_ranks_correctly(cluster, steps):
-    clients, draw = itertools.cycle(map(connect, cluster.followers())), random.Random(2)
+    clients, draw = itertools.cycle(map(connect, cluster.followers())), random.Random(seed_or(2))
     scores = collections.Counter({b"player:%d" % n: n for n in range(300)})
     next(clients).zadd("board", scores)
     for _ in steps:

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import random
 import signal
 import socket
 import ssl
@@ -93,7 +94,8 @@ def test_quit_ends_with_a_close_notify(sealed):
 
 
 def test_plain_text_and_garbage_get_no_reply(sealed):
-    for data in (b"PING\r\n", encode("PING"), os.urandom(2000), b"GET / HTTP/1.1\r\n\r\n", b"\x16"):
+    noise = random.randbytes(2000)
+    for data in (b"PING\r\n", encode("PING"), noise, b"GET / HTTP/1.1\r\n\r\n", b"\x16"):
         answer = answer_without_tls(sealed.node, data)
         assert b"PONG" not in answer and not answer.startswith((b"+", b"-"))
     assert sealed.cli("ping") == "PONG"
