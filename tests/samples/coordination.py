@@ -2,7 +2,6 @@
 from typing import Any
 
 import etcd3
-import grpc
 from _cluster import Cluster, Node
 from _tap import PATIENCE, poll
 
@@ -52,8 +51,10 @@ class Etcd(Sample):
 
     @property
     def client(self) -> Any:
-        """Unless somebody waits for it, gRPC works on a new connection only every 5 s."""
-        grpc.channel_ready_future(self.etcd.channel).result(PATIENCE)
+        """Unless somebody waits for it, gRPC works on a new connection only every 5 s. A call
+        waits here, because the thread of channel_ready_future() can outlive the channel."""
+        check_health = self.etcd.channel.unary_unary("/grpc.health.v1.Health/Check")
+        check_health(b"", PATIENCE, wait_for_ready=True)
         if secrets := self.secrets:  # the library itself would never log in again
             login = etcd3.etcdrpc.AuthenticateRequest(name=secrets.user, password=secrets.password)
             answer = etcd3.etcdrpc.AuthStub(self.etcd.channel).Authenticate(login, PATIENCE)
