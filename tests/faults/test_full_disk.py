@@ -7,6 +7,7 @@ import time
 
 import pytest
 from _cli import REFUSED, asterias, finished, line_of
+from _clock import WallClock
 from _cluster import Cluster, run
 from _http import Http
 from _locks import fields, surely
@@ -20,6 +21,7 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.long]
 VOLUME_MIB = 600
 LEFT = 20 * MIB  # less than a node's reserve
 ENOUGH = 85 * MIB  # writes resume at the reserve and an eighth, which is 68 MiB
+LIFE_SECONDS = 3600  # no key expires before the test moves the clock
 NOISE = os.urandom(MIB - 8)  # it cannot be compressed
 
 
@@ -30,8 +32,9 @@ def value(at):
 class SmallNode:
     """A cluster of one on a small volume, and the keys that it must have."""
 
-    def __init__(self, start_cluster, *options):
+    def __init__(self, start_cluster, *options, prefix=()):
         self.cluster = Cluster(1, options=options)
+        self.cluster.nodes[0].prefix = list(prefix)
         (self.volume,) = put_on_volumes(self.cluster, VOLUME_MIB)
         (self.node,) = start_cluster(self.cluster).nodes
         self.kept = {}  # the number of each key's value
@@ -94,7 +97,11 @@ def test_init_refuses_a_disk_that_is_too_small(tmp_path):
     assert not os.path.exists(f"{volume.path}/data")
 
 
-def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(small):
+def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(
+    start_cluster, tmp_path
+):
+    clock = WallClock(tmp_path)
+    small = SmallNode(start_cluster, prefix=clock.prefix())
     small.delete(small.fill("a")[::8])
     small.resumes("DEL of every eighth key")
 
@@ -112,7 +119,9 @@ def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(sm
     missing = (ENOUGH - small.volume.free()) // MIB
     small.delete(list(small.kept)[:max(missing, 20)])
     small.resumes("DEL of a few keys")
-    small.fill("c", "PX", 6000)  # longer than it takes to write them
+    expiring = small.fill("c", "EX", LIFE_SECONDS)
+    assert not expiring or small.call("EXISTS", *expiring) == len(expiring)
+    clock.set(time.time() + 2 * LIFE_SECONDS)
     small.resumes("the expiry of keys")
 
     small.fill("d")
