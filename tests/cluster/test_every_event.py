@@ -3,7 +3,6 @@ share one cluster for each event, and their clients connect before it and go on 
 
 The long check adds PostgreSQL, and pauses for 30 s.
 """
-import concurrent.futures
 import contextlib
 import os
 import re
@@ -36,8 +35,9 @@ from samples.applications import (
 )
 from samples.devices import Devices
 from samples.queues import Amqp
-from samples.sample import patiently
+from samples.sample import Sample, patiently
 from samples.secured import Secured
+from samples.topics import Topics
 
 SHORT_SECONDS, LONG_SECONDS = 6, 600  # of leases; the first is also that of AMQP and MQTT
 SOAK = pytest.mark.soak("every_event", shows="all features outlive every event in a cluster")
@@ -264,15 +264,31 @@ def test_every_facet_serves_after_all_disks_were_full(with_sql: bool, tmp_path: 
     disks = [_disk.Disk(library, f"{node.data}.disk", node.data) for node in cluster.nodes]
     for node, disk in zip(cluster.nodes, disks):
         node.prefix = disk.prefix()
+    answered: set[Sample] = set()
+
+    def is_held_back(sample: Sample) -> bool:
+        return sample.silent_refusals() > earlier[sample]
+
+    def write(sample: Sample) -> None:
+        try:
+            sample.write("meanwhile")
+            if isinstance(sample, Topics):  # a node takes a few records before it notices
+                poll(lambda: is_held_back(sample) or sample.write("meanwhile"), PATIENCE, "refusal")
+        finally:
+            answered.add(sample)
+
     with serving(cluster) as apps:
         node = cluster.nodes[-1]
         apps.hold(LONG_SECONDS)
+        earlier = {sample: sample.silent_refusals() for sample in apps.samples}
         for disk in disks:
             disk.leave_free(20 << 20)
         poll(lambda: not cluster.written(node, "more"), PATIENCE, "a refused write")
-        with apps.meanwhile(lambda one: patiently(lambda: one.write("meanwhile"))) as writes:
+        with apps.meanwhile(lambda sample: patiently(lambda: write(sample))):
             poll(lambda: b"disk is full" in finished(node, "why").stdout, PATIENCE, "the finding")
-            concurrent.futures.wait(writes, timeout=2)  # so that each of them meets the full disk
+            for sample in apps.samples:
+                what = f"{type(sample).__name__} meets the full disk"
+                poll(lambda: sample in answered or is_held_back(sample), PATIENCE, what)
             for disk in disks:
                 disk.leave_free(None)
         apps.finish()

@@ -72,6 +72,9 @@ class Amqp(Sample):
         with self.channel() as channel:
             channel.basic_publish("", "amqp-items", item, mandatory=True)
 
+    def silent_refusals(self) -> float:
+        return self.node.metric("asterias_amqp_blocked_connections")
+
     def read(self) -> set[str]:
         with self.channel() as channel:
             bodies = list(iter(lambda: channel.basic_get("amqp-items")[2], None))

@@ -56,6 +56,10 @@ class Sample:
     def read(self) -> set[str]:
         raise NotImplementedError
 
+    def silent_refusals(self) -> float:
+        """Rises when a full disk refuses a write, if the client then waits and reports no error."""
+        return 0
+
     def numbers(self) -> dict[str, int]:
         """Draws its tokens, revisions or IDs, each of which has to be above all earlier ones."""
         return {}

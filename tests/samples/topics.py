@@ -71,6 +71,9 @@ class Topics(KafkaSample):
         send(producer, "items", item)
         self.producer = producer
 
+    def silent_refusals(self) -> float:
+        return sum(one.metric("asterias_kafka_refused_batches_total") for one in self.cluster.nodes)
+
     def read(self) -> set[str]:
         return self.committed("items")
 
