@@ -38,13 +38,16 @@ def seed_or(default: int) -> int:
 def poll(condition, seconds, what, ignoring=()):
     """Calls condition() until it answers something true, and returns that. An exception of the
     types `ignoring` counts as false."""
-    deadline = time.monotonic() + seconds
+    begun = time.monotonic()
     while True:
+        used = os.times().children_user
         try:
             if found := condition():
                 return found
         except ignoring:
             pass
-        if time.monotonic() > deadline:
+        if (waited := time.monotonic() - begun) > seconds:
             raise Failure(f"{what}: not within {seconds} s")
-        time.sleep(0.02)
+        # In a long wait, a condition that starts programs must not take a core from the nodes.
+        rest = min(os.times().children_user - used, 0.25) if waited > 2 else 0
+        time.sleep(0.02 + rest)
