@@ -8,15 +8,14 @@ import _kafka
 import confluent_kafka
 import pytest
 from _cli import asterias, told
-from _cluster import Cluster, Node, run
+from _cluster import PATIENT, Cluster, Node, run
 from _locks import fields, surely
-from _tap import poll
+from _tap import PATIENCE, SHORT_PATIENCE, poll
 from _topics import create, findings, read, read_all, values
 
 pytestmark = pytest.mark.long
 
 MIB = 2**20
-PATIENCE = 120
 CORES = 12
 OLD, NEW = (bytes(range(256)) * (chunks * MIB // 256) for chunks in (8, CORES))
 Start = Callable[..., Cluster]
@@ -70,7 +69,7 @@ def expect_everything(node: Node) -> None:
 def test_new_data_spreads_when_a_node_joins_and_fits_into_a_smaller_cluster(
     start_cluster: Start, tmp_path: pathlib.Path
 ) -> None:
-    cluster = start_cluster(shards=2, kafka=True, options=["--command-timeout", "30s"])
+    cluster = start_cluster(shards=2, kafka=True, options=PATIENT)
     node = cluster.nodes[0]
     fill_old(node)
     assert groups_of(node, "@topics") == groups_of(node, "@files") == 8
@@ -146,6 +145,6 @@ def test_a_group_that_is_founded_while_a_node_is_down_needs_no_balancer(cluster:
         held = [one for one in (third.status() or {})["groups"] if "@topics" in one["keyspace"]]
         return len(held) == 2
 
-    poll(has_replicas, 30, "the replicas of the third node")
+    poll(has_replicas, SHORT_PATIENCE, "the replicas of the third node")
     first.kill()
     assert records_of(second, "t") == [(0, b"0")]

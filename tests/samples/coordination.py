@@ -2,11 +2,10 @@
 from typing import Any
 
 import etcd3
-import grpc
 from _cluster import Cluster, Node
-from _tap import poll
+from _tap import PATIENCE, poll
 
-from samples.sample import ITEMS, PATIENCE, RedisSample, Sample, patiently
+from samples.sample import ITEMS, RedisSample, Sample, patiently
 
 DAY_MS = 86_400_000
 
@@ -52,8 +51,10 @@ class Etcd(Sample):
 
     @property
     def client(self) -> Any:
-        """Unless somebody waits for it, gRPC works on a new connection only every 5 s."""
-        grpc.channel_ready_future(self.etcd.channel).result(PATIENCE)
+        """Unless somebody waits for it, gRPC works on a new connection only every 5 s. A call
+        waits here, because the thread of channel_ready_future() can outlive the channel."""
+        check_health = self.etcd.channel.unary_unary("/grpc.health.v1.Health/Check")
+        check_health(b"", PATIENCE, wait_for_ready=True)
         if secrets := self.secrets:  # the library itself would never log in again
             login = etcd3.etcdrpc.AuthenticateRequest(name=secrets.user, password=secrets.password)
             answer = etcd3.etcdrpc.AuthStub(self.etcd.channel).Authenticate(login, PATIENCE)

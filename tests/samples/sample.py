@@ -7,11 +7,10 @@ from typing import Any, TypeVar
 import pytest
 import redis
 from _cluster import Cluster, Node
-from _tap import Failure, poll
+from _tap import PATIENCE, Failure, poll
 
 from samples.secured import Secured
 
-PATIENCE = 120
 ITEMS = ("before", "meanwhile", "after")
 Result = TypeVar("Result")
 
@@ -56,6 +55,10 @@ class Sample:
 
     def read(self) -> set[str]:
         raise NotImplementedError
+
+    def silent_refusals(self) -> float:
+        """Rises when a full disk refuses a write, if the client then waits and reports no error."""
+        return 0
 
     def numbers(self) -> dict[str, int]:
         """Draws its tokens, revisions or IDs, each of which has to be above all earlier ones."""

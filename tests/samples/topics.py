@@ -6,10 +6,10 @@ from typing import Any
 import _kafka
 import pytest
 from _cluster import Cluster, Node
-from _tap import poll
+from _tap import PATIENCE, poll
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-from samples.sample import ITEMS, PATIENCE, Sample, patiently
+from samples.sample import ITEMS, Sample, patiently
 
 
 class KafkaSample(Sample):
@@ -70,6 +70,9 @@ class Topics(KafkaSample):
             producer = Producer(self.settings | {"enable.idempotence": True})
         send(producer, "items", item)
         self.producer = producer
+
+    def silent_refusals(self) -> float:
+        return sum(one.metric("asterias_kafka_refused_batches_total") for one in self.cluster.nodes)
 
     def read(self) -> set[str]:
         return self.committed("items")

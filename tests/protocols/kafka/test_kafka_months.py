@@ -2,10 +2,10 @@
 import struct
 
 import pytest
-from _cluster import fetch
-from _kafka import PATIENCE, Wire, batch, kcat, new_name, serving_topics, text
+from _cluster import PATIENT, fetch
+from _kafka import Wire, batch, kcat, new_name, serving_topics, text
 from _resp import Error
-from _tap import poll
+from _tap import PATIENCE, poll
 from _users import close, logged_in, password_of
 
 OFFSETS = "__consumer_offsets"
@@ -14,7 +14,7 @@ HOUR = 3_600_000
 
 @pytest.fixture(scope="module")
 def lasting():
-    options = ["--kafka-transaction-timeout-max", "1h", "--command-timeout", "30s"]
+    options = ["--kafka-transaction-timeout-max", "1h", *PATIENT]
     with serving_topics(1, options=options) as started:
         with Wire(started.nodes[0]) as wire:
             poll(lambda: commit(wire, "warm", "first", 0) == 0, PATIENCE, "the coordinator")
@@ -164,7 +164,11 @@ def test_the_internal_topic_cannot_be_changed(nodes, wire):
 
 def test_why_reports_an_ordinary_topic_with_the_name_of_an_internal_one(nodes, wire):
     wire.create(name="__transaction_state")
-    poll(lambda: "topic-name-reserved" in fetch(nodes[0].http, "/v1/why", 30), PATIENCE, "why")
+    poll(
+        lambda: "topic-name-reserved" in fetch(nodes[0].http, "/v1/why"),
+        PATIENCE,
+        "why",
+    )
     wire.call("DeleteTopics", 3, names=["__transaction_state"], timeout_ms=30_000)
 
 
