@@ -1,1 +1,1 @@
-module(COLD DEPS base HEAVY CLI11::CLI11)
+module(WARM DEPS base HEAVY CLI11::CLI11)
