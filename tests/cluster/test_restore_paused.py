@@ -179,6 +179,20 @@ def test_a_drill_leaves_nothing_and_fails_for_a_damaged_backup(old, tmp_path):
     assert chunk.name in drill(tmp_path / "damaged", code=CHECK_FAILED)["error"]
 
 
+@pytest.mark.cluster(nodes=1)
+def test_a_drill_fails_if_it_has_to_use_an_older_backup(node, tmp_path):
+    asterias(node, "backup", "schedule", tmp_path / "store", "--unencrypted")
+    for value in "older", "newer":
+        surely(node, "SET", "key", value)
+        asterias(node, "backup", "now")
+    asterias(node, "backup", "schedule", "--off")
+    node.terminate(PATIENCE)
+    newest = max((tmp_path / "store").glob("stream/backups/*[0-9]"))
+    newest.write_bytes(newest.read_bytes()[::-1])
+    (fault,) = drill(tmp_path / "store", code=CHECK_FAILED)["faults"]
+    assert newest.name in fault
+
+
 def test_a_keyspace_under_a_new_name_stays_out_of_applications(start_cluster, tmp_path):
     close(cluster := start_cluster(nodes=1))
     (node,) = cluster.nodes

@@ -351,6 +351,7 @@ port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Eng
             CO_TRY(co_await find_authority(reader, history, result));
             if (!shortfall.loss.empty())
                 result.notes.push_back("an older backup was used: " + shortfall.loss);
+            if (result.loss.empty()) result.loss = shortfall.loss;
             co_return std::nullopt;
         }
         if (!shortfall.last_whole) shortfall.last_whole = std::move(replay.last_whole);
@@ -409,6 +410,7 @@ port::Task<Result<Replayed>> replay(Reader& reader, port::Engine& engine, Replay
             shortfall->last_whole->moment.label_ms < wanted_ms - kDistanceMsMax)
             co_return not_restorable(target, *shortfall);
         result.notes.push_back(not_restorable(target, *shortfall).error().context);
+        if (result.loss.empty()) result.loss = shortfall->loss;
         target = *shortfall->last_whole;
     }
 }

@@ -45,6 +45,7 @@ struct Replayed {
     // The groups of the moment. Only copies of `ap` keyspaces can be missing.
     std::set<GroupId> groups{};
     std::vector<std::string> notes{};  // for the operator
+    std::string loss{};                // a file that was needed, but is missing or damaged
 };
 
 // Replaces all content of the engine. The caller awaits the task, so the references outlive it.

@@ -84,6 +84,8 @@ void print_drill(const RestoreJob& job, Duration restoring, Duration checking) {
 Result<int> conclude_drill(RestoreJob& job) {
     const auto restored = std::chrono::steady_clock::now();
     const archive::Manifest& manifest = job.source.manifest();
+    if (const std::string loss = job.source.loss(); !loss.empty())
+        job.faults.push_back("the store has lost a file: " + loss);
     for (const std::string& name : manifest.left_out)
         job.faults.push_back("the backup lacks keyspace " + shown(name));
     for (const std::string& name : manifest.incomplete_sql)

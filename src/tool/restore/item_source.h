@@ -28,6 +28,8 @@ public:
     virtual std::string chosen_by() const = 0;
     // What the operator should know about the source.
     virtual std::vector<std::string> notes() const { return {}; }
+    // A missing or damaged file that the source has done without, or an empty text.
+    virtual std::string loss() const { return {}; }
 
     // The next three functions take a keyspace of the manifest.
     virtual uint64_t count(const archive::Keyspace& keyspace) const = 0;

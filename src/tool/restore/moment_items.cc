@@ -67,6 +67,7 @@ public:
     std::string title() const override { return moment_->title(); }
     std::string chosen_by() const override { return "moment with --to"; }
     std::vector<std::string> notes() const override { return notes_; }
+    std::string loss() const override { return moment_->replayed().loss; }
     std::vector<stream::WalPosition> wal_ends() const override {
         return moment_->replayed().moment.wal;
     }
