@@ -141,6 +141,16 @@ def test_the_backup_of_a_paused_restore_keeps_its_clock(old, start_cluster, tmp_
 
 
 @pytest.mark.cluster(nodes=1)
+def test_no_command_waits_for_a_server_that_cannot_start(old, node):
+    asterias(node, "restore", old.store, "--paused")
+    for verb, *more in (
+        *(["create"], ["create", "--dry-run"], ["restart"], ["upgrade"]),
+        *(["restore", "--as", "copy"], ["restore", "--in-place", "--yes"]),
+    ):
+        assert "paused restore" in asterias(node, "sql", verb, "shop", *more, code=REFUSED)
+
+
+@pytest.mark.cluster(nodes=1)
 def test_a_repeated_release_names_a_server_that_has_not_started(node):
     entry = "sql/shop/databases", "sql-db-shop", "127.0.0.1", 0, "ATTRIBUTE", "generation", 1
     for words in ("SERVICE.REGISTER", *entry), ("FILE.CREATE", "sql"), ("JOB.LIST",):

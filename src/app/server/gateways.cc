@@ -248,6 +248,7 @@ edge::About Gateways::about(ShardId shard) {
             out += "asterias_group_" + to_string(group) + "_leader:" + to_string(leader) + "\r\n";
         std::string names;
         const auto known = member.known_catalogue();
+        if (is_paused(*known)) out += "asterias_paused:1\r\n";
         for (const catalogue::Keyspace& keyspace : known->keyspaces)
             if (keyspace.id != catalogue::kDefault && !keyspace.owner && !keyspace.is_of_facet())
                 names += (names.empty() ? "" : ",") + keyspace.name;

@@ -50,6 +50,14 @@ Outcome<bool> may_act(Site& site, const Options& options, const admin::Plan& pla
     return false;
 }
 
+Outcome<> expect_unpaused(Site& site) {
+    const auto info = site.files.link().ask({"info", "replication"});
+    if (!info || !info->text.view().contains("asterias_paused:1")) return {};
+    return site.fail(app::kRefused,
+                     "this cluster is a paused restore, so no PostgreSQL server can start. "
+                     "asterias restore --release starts the restored servers");
+}
+
 Outcome<> expect_rights(Site& site, const std::string& server) {
     TRY(try_programs(site, server));
     if (!site.jobs.doors().access().password.empty())

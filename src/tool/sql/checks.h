@@ -12,6 +12,8 @@ inline constexpr Duration kCheckTime = seconds(15);
 // Fails with all obstacles. After it has printed the steps of a dry run, it returns false.
 Outcome<bool> may_act(Site& site, const Options& options, const admin::Plan& plan);
 
+// Fails in a paused restore, where a replica would not start before the release.
+Outcome<> expect_unpaused(Site& site);
 // Fails unless the user may manage the jobs of the server, and see its login.
 Outcome<> expect_rights(Site& site, const std::string& server);
 // Asks the primary what would keep it from the operation `words["of"]` (orders.py).

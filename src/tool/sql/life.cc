@@ -148,6 +148,7 @@ Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uin
 }  // namespace
 
 Outcome<> check_creation(Site& site, const Options& options) {
+    TRY(expect_unpaused(site));
     TRY(expect_unused(site, options.name));
     if (!options.server.empty()) {
         TRY(site.server(options.server));
@@ -161,6 +162,7 @@ Outcome<> check_creation(Site& site, const Options& options) {
 }
 
 Outcome<> create(Site& site, const Options& options) {
+    TRY(expect_unpaused(site));
     if (options.is_dry_run) TRY(check_creation(site, options));
     if (!TRY(may_act(site, options, {{"create the database " + options.name}}))) return {};
     TRY(expect_unused(site, options.name));
@@ -172,6 +174,7 @@ Outcome<> create(Site& site, const Options& options) {
 }
 
 Outcome<> restore(Site& site, const Options& options) {
+    TRY(expect_unpaused(site));
     if (options.is_in_place) return restore_in_place(site, options);
     TRY(site.checked(check_name(options.name)));
     if (TRY(site.servers()).of_database(options.name)) TRY(site.server(options.name));
@@ -239,6 +242,7 @@ Outcome<> change(Site& site, const Options& options) {
 
 // A healthy server restarts one replica at a time. A degraded one may need all replicas to recover.
 Outcome<> restart(Site& site, const Options& options) {
+    TRY(expect_unpaused(site));
     const Server before = TRY(site.server(options.name));
     admin::Plan plan;
     if (before.is_upgrading() && !before.find(Role::Primary))

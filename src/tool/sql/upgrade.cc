@@ -135,6 +135,7 @@ Outcome<> convert(Site& site, const Server& server) {
 }  // namespace
 
 Outcome<> upgrade(Site& site, const Options& options) {
+    TRY(expect_unpaused(site));
     Server server = TRY(site.server(options.name));
     const std::string& name = options.name;
     const auto print = [&](uint64_t version, const std::string& how, const std::string& more) {
