@@ -189,6 +189,15 @@ def test_a_drill_leaves_nothing_and_fails_for_a_damaged_backup(old, tmp_path):
     assert chunk.name in drill(tmp_path / "damaged", code=CHECK_FAILED)["error"]
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small file system")
+def test_a_drill_names_a_temporary_directory_that_lacks_room(old, tmp_path):
+    small = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o size=20m none "$0" && exec "$@"']
+    line = [*small, tmp_path, ASTERIAS, "backup", "drill", old.store, "--temp-dir", tmp_path]
+    done = subprocess.run(line, capture_output=True, text=True, timeout=PATIENCE)
+    assert done.returncode != DONE
+    assert_contains(done.stderr, str(tmp_path), "--temp-dir")
+
+
 @pytest.mark.cluster(nodes=1)
 def test_a_drill_fails_if_it_has_to_use_an_older_backup(node, tmp_path):
     asterias(node, "backup", "schedule", tmp_path / "store", "--unencrypted")

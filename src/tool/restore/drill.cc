@@ -104,6 +104,8 @@ Result<int> drill_backup(RestoreOptions& options, const Caller& caller) {
     options.paused = options.is_drill = true;
     const auto node = TRY(DrillNode::start(options));
     auto code = restore_then(options, caller, conclude_drill);
+    // The node's own refusal would read as if a disk of production were full.
+    if (const auto room = node->check_room(); !code && !room) caller.tell(room.error().context);
     if (!code) TRY(node->check_running());
     return code;
 }

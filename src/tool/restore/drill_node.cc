@@ -6,10 +6,12 @@
 #include <fstream>
 #include <netinet/in.h>
 #include <sys/prctl.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/databases.h"
+#include "client/console/text.h"
 #include "client/login.h"
 #include "tool/backup/backup_cluster.h"
 
@@ -18,6 +20,7 @@ namespace asterias::app {
 Result<std::unique_ptr<DrillNode>> DrillNode::start(RestoreOptions& options) {
     std::unique_ptr<DrillNode> self(new DrillNode);
     self->directory_ = TRY(ScratchDirectory::make());
+    TRY(self->check_room());
     const std::string data = self->directory_->path() + "/node";
     const std::string profile = self->directory_->path() + "/profile";
     const std::string resp = TRY(self->reserve_port());
@@ -54,6 +57,18 @@ Result<> DrillNode::check_running() {
     if (pid_ > 0 && ::waitpid(pid_, nullptr, WNOHANG) == 0) return {};
     pid_ = 0;
     return failure("has ended");
+}
+
+Result<> DrillNode::check_room() const {
+    constexpr uint64_t kFreeBytesLeast = 448 << 20;  // a file system of 512 MiB offers this much
+    struct statvfs disk{};
+    if (::statvfs(directory_->path().c_str(), &disk) != 0) return {};
+    const uint64_t bytes = uint64_t{disk.f_bavail} * disk.f_frsize;
+    if (bytes >= kFreeBytesLeast) return {};
+    return fail(Errc::Io, "the temporary directory " + directory_->path() + " has only " +
+                              size_text(bytes) +
+                              " free. A drill needs 512 MiB and room for the data, so name another "
+                              "directory with --temp-dir");
 }
 
 // SO_REUSEADDR comes after the bind, so the node can listen at a port that no other process gets.

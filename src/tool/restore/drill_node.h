@@ -17,6 +17,8 @@ public:
 
     // Fails with the end of its log if the node has ended.
     Result<> check_running();
+    // Fails if the temporary directory has less free space than an empty node needs.
+    Result<> check_room() const;
 
 private:
     DrillNode() = default;
