@@ -140,6 +140,16 @@ def test_the_backup_of_a_paused_restore_keeps_its_clock(old, start_cluster, tmp_
 
 
 @pytest.mark.cluster(nodes=1)
+def test_no_command_waits_for_a_server_that_cannot_start(old, node):
+    asterias(node, "restore", old.store, "--paused")
+    for verb, *more in (
+        *(["create"], ["create", "--dry-run"], ["restart"], ["upgrade"]),
+        *(["restore", "--as", "copy"], ["restore", "--in-place", "--yes"]),
+    ):
+        assert "paused restore" in asterias(node, "sql", verb, "shop", *more, code=REFUSED)
+
+
+@pytest.mark.cluster(nodes=1)
 def test_a_repeated_release_names_a_server_that_has_not_started(node):
     entry = "sql/shop/databases", "sql-db-shop", "127.0.0.1", 0, "ATTRIBUTE", "generation", 1
     for words in ("SERVICE.REGISTER", *entry), ("FILE.CREATE", "sql"), ("JOB.LIST",):
@@ -176,6 +186,29 @@ def test_a_drill_leaves_nothing_and_fails_for_a_damaged_backup(old, tmp_path):
     chunk = next(shutil.copytree(old.store, tmp_path / "damaged").glob("chunks/*/*"))
     chunk.write_bytes(chunk.read_bytes()[::-1])
     assert chunk.name in drill(tmp_path / "damaged", code=CHECK_FAILED)["error"]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small file system")
+def test_a_drill_names_a_temporary_directory_that_lacks_room(old, tmp_path):
+    small = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o size=20m none "$0" && exec "$@"']
+    line = [*small, tmp_path, ASTERIAS, "backup", "drill", old.store, "--temp-dir", tmp_path]
+    done = subprocess.run(line, capture_output=True, text=True, timeout=PATIENCE)
+    assert done.returncode != DONE
+    assert_contains(done.stderr, str(tmp_path), "--temp-dir")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_a_drill_fails_if_it_has_to_use_an_older_backup(node, tmp_path):
+    asterias(node, "backup", "schedule", tmp_path / "store", "--unencrypted")
+    for value in "older", "newer":
+        surely(node, "SET", "key", value)
+        asterias(node, "backup", "now")
+    asterias(node, "backup", "schedule", "--off")
+    node.terminate(PATIENCE)
+    newest = max((tmp_path / "store").glob("stream/backups/*[0-9]"))
+    newest.write_bytes(newest.read_bytes()[::-1])
+    (fault,) = drill(tmp_path / "store", code=CHECK_FAILED)["faults"]
+    assert newest.name in fault
 
 
 def test_a_keyspace_under_a_new_name_stays_out_of_applications(start_cluster, tmp_path):

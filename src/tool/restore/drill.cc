@@ -6,6 +6,7 @@
 #include <fstream>
 #include <netinet/in.h>
 #include <sys/prctl.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <thread>
 #include <unistd.h>
@@ -37,6 +38,8 @@ public:
 
     // Fails with the end of its log if the node has ended.
     Result<> check_running();
+    // Fails if the temporary directory has less free space than an empty node needs.
+    Result<> check_room() const;
 
 private:
     DrillNode() = default;
@@ -121,6 +124,8 @@ void print_drill(const RestoreJob& job, Duration restoring, Duration checking) {
 Result<int> conclude_drill(RestoreJob& job) {
     const auto restored = std::chrono::steady_clock::now();
     const archive::Manifest& manifest = job.source.manifest();
+    if (const std::string loss = job.source.loss(); !loss.empty())
+        job.faults.push_back("the store has lost a file: " + loss);
     for (const std::string& name : manifest.left_out)
         job.faults.push_back("the backup lacks keyspace " + shown(name));
     for (const std::string& name : manifest.incomplete_sql)
@@ -138,6 +143,7 @@ Result<int> conclude_drill(RestoreJob& job) {
 Result<std::unique_ptr<DrillNode>> DrillNode::start(RestoreOptions& options) {
     std::unique_ptr<DrillNode> self(new DrillNode);
     self->directory_ = TRY(ScratchDirectory::make());
+    TRY(self->check_room());
     const std::string data = self->directory_->path() + "/node";
     const std::string profile = self->directory_->path() + "/profile";
     const std::string resp = TRY(self->reserve_port());
@@ -174,6 +180,18 @@ Result<> DrillNode::check_running() {
     if (pid_ > 0 && ::waitpid(pid_, nullptr, WNOHANG) == 0) return {};
     pid_ = 0;
     return failure("has ended");
+}
+
+Result<> DrillNode::check_room() const {
+    constexpr uint64_t kFreeBytesLeast = 448 << 20;  // a file system of 512 MiB offers this much
+    struct statvfs disk{};
+    if (::statvfs(directory_->path().c_str(), &disk) != 0) return {};
+    const uint64_t bytes = uint64_t{disk.f_bavail} * disk.f_frsize;
+    if (bytes >= kFreeBytesLeast) return {};
+    return fail(Errc::Io, "the temporary directory " + directory_->path() + " has only " +
+                              size_text(bytes) +
+                              " free. A drill needs 512 MiB and room for the data, so name another "
+                              "directory with --temp-dir");
 }
 
 // SO_REUSEADDR comes after the bind, so the node can listen at a port that no other process gets.
@@ -231,6 +249,8 @@ Result<int> drill_backup(RestoreOptions& options, const Caller& caller) {
     options.paused = options.is_drill = true;
     const auto node = TRY(DrillNode::start(options));
     auto code = restore_then(options, caller, conclude_drill);
+    // The node's own refusal would read as if a disk of production were full.
+    if (const auto room = node->check_room(); !code && !room) caller.tell(room.error().context);
     if (!code) TRY(node->check_running());
     return code;
 }
