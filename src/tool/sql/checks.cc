@@ -4,6 +4,7 @@
 
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "client/endpoints.h"
 #include "tool/sql/founding.h"
 #include "tool/sql/words.h"
 
@@ -52,7 +53,7 @@ SqlOutcome<bool> may_act(Site& site, const Options& options, const admin::Plan& 
 
 SqlOutcome<> expect_unpaused(Site& site) {
     const auto info = site.files.link().ask({"info", "replication"});
-    if (!info || !info->text.view().contains("asterias_paused:1")) return {};
+    if (!info || app::info_field(info->text.view(), "asterias_paused") != "1") return {};
     return site.fail(app::kRefused,
                      "this cluster is a paused restore, so no PostgreSQL server can start. "
                      "asterias restore --release starts the restored servers");
