@@ -42,6 +42,8 @@ struct PeerIdentity {
     // A balancer has relayed the connection, and has named both addresses in a header.
     bool is_relayed = false;
     Address local{};  // the address that a client has dialed; the host is empty if it is unknown
+    // The addresses that a sender which is no trusted balancer claims for its client.
+    std::vector<std::string> claimed_addresses{};
 
     // Whether the peer runs on this machine. An address from a header never shows that.
     bool is_on_loopback() const { return !is_relayed && has_loopback_address(); }

@@ -84,7 +84,7 @@ Access::Verdict Access::decide(const BucketSettings& settings, const policy::Que
                                const Details& details) const {
     Verdict found = judge(settings, question, details, {});
     if (is_doubted) found = std::min(found, judge(settings, question, details, "0.0.0.0"));
-    for (const std::string& address : claimed_addresses)
+    for (const std::string& address : claimed_addresses())
         found = std::min(found, judge(settings, question, details, address));
     return found;
 }
@@ -97,7 +97,7 @@ Access::Verdict Access::judge(const BucketSettings& settings, const policy::Ques
     policy::Policy::Effects effects;
     if (const auto* stored = policy_of(settings)) {
         if (!*stored) return Verdict::Denied;  // a later version has stored it
-        const int64_t allowance = kStepsOfRequestMax * (1 + std::ssize(claimed_addresses));
+        const int64_t allowance = kStepsOfRequestMax * (1 + std::ssize(claimed_addresses()));
         const int64_t budget = std::min(policy::kStepsMax, allowance - steps);
         policy::Inquiry inquiry{sender(), question, budget, other_address};
         effects = (*stored)->evaluate(inquiry);

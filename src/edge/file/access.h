@@ -36,6 +36,8 @@ public:
     // Returns a user without a name, and whose rules allow nothing.
     static User nobody();
 
+    // An unlisted proxy may have relayed the request, so it must also pass from these addresses.
+    const std::vector<std::string>& claimed_addresses() const { return peer_->claimed_addresses; }
     Verdict decide(const BucketSettings& settings, const policy::Question& question,
                    const Details& details) const;
     bool is_denied(const BucketSettings& settings, const policy::Question& question) const {
@@ -48,8 +50,6 @@ public:
     User user;
     // A foreign web page may have sent the request, so its address earns it nothing.
     bool is_doubted = false;
-    // An unlisted proxy may have relayed the request, so it must also pass from these addresses.
-    std::span<const std::string> claimed_addresses{};
     // Adds what only the protocol knows. It runs when a policy is first asked.
     std::function<void(policy::Sender&)> describe{};
     // Returns the sender as policies see it.

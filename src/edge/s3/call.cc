@@ -21,7 +21,6 @@ S3Call::S3Call(S3Parts& shared, edge_web::Exchange& of_server, s3::Request asked
       parts_(shared),
       access_(edge::Access::nobody(), exchange.peer(),
               files.shard().clock().wall().millis() / 1000) {
-    access_.claimed_addresses = exchange.claimed_addresses();
     access_.describe = [this](policy::Sender& sender) { describe(sender); };
 }
 

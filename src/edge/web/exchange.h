@@ -19,8 +19,6 @@ public:
     virtual const http::Head& head() const = 0;
     // The client of this request, which a trusted balancer may have named.
     virtual const port::PeerIdentity& peer() const = 0;
-    // The addresses that any other sender claims for its client.
-    virtual const std::vector<std::string>& claimed_addresses() const = 0;
     // These two describe the connection itself.
     virtual bool is_encrypted() const = 0;
     virtual bool is_on_loopback() const = 0;

@@ -20,7 +20,7 @@ struct Options : edge::DoorOptions {
     // Whether a client without TLS is served now.
     std::function<bool(bool is_on_loopback)> takes_plain = [](bool) { return true; };
     // As edge_proxy::Balancers. It may be empty.
-    std::function<std::vector<std::string>(const http::Head&, port::PeerIdentity&)> find_client{};
+    std::function<void(const http::Head&, port::PeerIdentity&)> find_client{};
 };
 
 }  // namespace asterias::edge_web

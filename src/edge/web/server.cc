@@ -60,7 +60,6 @@ private:
     // The state of one request.
     struct Request {
         http::Head head;
-        std::vector<std::string> claimed;
         http::Pairs added_fields;  // of the response
         std::deque<Bytes> pieces;
         size_t ahead_bytes = 0;  // the bytes received for `pieces`, including framing
@@ -77,7 +76,6 @@ private:
 
     const http::Head& head() const override { return request_.head; }
     const port::PeerIdentity& peer() const override { return client_; }
-    const std::vector<std::string>& claimed_addresses() const override { return request_.claimed; }
     bool is_on_loopback() const override { return peer_.is_on_loopback(); }
     bool is_encrypted() const override { return is_encrypted_; }
     bool is_gone() const override { return has_ended_; }
@@ -234,8 +232,7 @@ void Connection::take_head(const Bytes& available, size_t& at) {
     has_partial_head_ = false;
     request_.head = std::move(**head);
     client_ = peer_;
-    if (parts_.options.find_client)
-        request_.claimed = parts_.options.find_client(request_.head, client_);
+    if (parts_.options.find_client) parts_.options.find_client(request_.head, client_);
     parts_.requests.add();
     if (!is_encrypted_ && !parts_.options.takes_plain(is_on_loopback()))
         return refuse({403, "this port needs TLS: use https:// in the address of the endpoint"});

@@ -331,7 +331,7 @@ private:
             co_return problem(HdfsError::Standby,
                               "the user is at its connections-max or commands-per-second");
         const Operation* operation = CO_TRY(operation_of(request, head.method));
-        Tree tree(gateway_, std::move(user), exchange.peer(), exchange.claimed_addresses());
+        Tree tree(gateway_, std::move(user), exchange.peer());
         CO_TRY(co_await tree.consult(request.place));
         const Visit visit{exchange, request, tree};
         co_return co_await operation->run(visit);

@@ -47,13 +47,10 @@ public:
     };
     enum class Extent : uint8_t { File, Folder };
 
-    Tree(edge::Gateway& gateway, edge::User user, const port::PeerIdentity& peer,
-         std::span<const std::string> claimed_addresses)
+    Tree(edge::Gateway& gateway, edge::User user, const port::PeerIdentity& peer)
         : gateway_(gateway),
           access_(std::move(user), peer, gateway.shard.clock().wall().millis() / 1000),
-          peer_(peer) {
-        access_.claimed_addresses = claimed_addresses;
-    }
+          peer_(peer) {}
 
     edge::Files& files() const { return edge::files_of(gateway_); }
     uint16_t application() const { return access_.user.application(); }
@@ -96,7 +93,7 @@ private:
     port::Task<Answered<>> remove_folder(const HdfsPath& place, bool is_recursive);
 
     edge::Gateway& gateway_;
-    edge::Access access_;
+    const edge::Access access_;
     std::map<std::string, edge::BucketSettings> settings_;
     const port::PeerIdentity& peer_;
 };

@@ -220,11 +220,10 @@ def test_a_bucket_policy_judges_the_client_of_a_balancer(node, door, method, tar
     clients = inner, f"{inner}, 10.9.0.1", outer, f"{inner}, {outer}", "unknown", None
     assert list(statuses(SENDS_HEADERS, *clients)) == [200, 200, 403, 403, 403, 200]
     assert list(statuses("127.0.0.77", inner)) == [403]
-    if door == "s3":
-        for header in "X-Forwarded-For", "X-Real-IP":
-            assert list(statuses(HOST, inner, outer, header=header)) == [200, 403]
-        chains = f"{inner}, {inner}", f"{outer}, {inner}", ",".join([outer, *9 * [inner]])
-        assert list(statuses(HOST, *chains)) == [200, 403, 403]
+    for header in "X-Forwarded-For", "X-Real-IP":
+        assert list(statuses(HOST, inner, outer, header=header)) == [200, 403]
+    chains = f"{inner}, {inner}", f"{outer}, {inner}", ",".join([outer, *9 * [inner]])
+    assert list(statuses(HOST, *chains)) == [200, 403, 403]
     if target == "/office/k":
         denial["Condition"] = {"Bool": {"aws:SecureTransport": "false"}}
         node.call("FILE.POLICY", "office", "SET", json.dumps({"Statement": [denial]}))

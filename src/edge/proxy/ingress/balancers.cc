@@ -36,13 +36,12 @@ Balancers::Balancers(const Options& options)
       header_(options.trusted_header == "forwarded" ? route::ForwardedBy::Forwarded
                                                     : route::ForwardedBy::XForwarded) {}
 
-std::vector<std::string> Balancers::operator()(const http::Head& head,
-                                               port::PeerIdentity& peer) const {
+void Balancers::operator()(const http::Head& head, port::PeerIdentity& peer) const {
     http::Message request;
     for (const auto& [name, value] : head.fields)
         if (name.starts_with("x-forwarded-") || name == "forwarded" || name == "x-real-ip")
             request.fields.push_back({name, value});
-    if (request.fields.empty()) return {};
+    if (request.fields.empty()) return;
     const auto from = port::Address::parse(peer.address);
     if (from && trusted_.has(from->host) && request.header(header_of(header_))) {
         const route::Relay relay = route::relay_of(request, header_, trusted_);
@@ -52,17 +51,16 @@ std::vector<std::string> Balancers::operator()(const http::Head& head,
         peer.is_encrypted = relay.is_encrypted.value_or(peer.is_encrypted);
         // Only for a balancer on this machine does a loopback address mean this machine.
         peer.is_relayed = !is_balancer_local || !peer.has_loopback_address();
-        return {};
+        return;
     }
     if (from && trusted_.has(from->host))
         peer.is_encrypted =
             route::relay_of(request, header_, trusted_).is_encrypted.value_or(peer.is_encrypted);
-    std::vector<std::string> claimed;
+    std::vector<std::string>& claimed = peer.claimed_addresses;
     for (const auto kind : {route::ForwardedBy::XForwarded, route::ForwardedBy::Forwarded})
         if (request.header(header_of(kind))) add_claims(request, kind, claimed);
     if (const auto real = names::Ip::parse(request.header("x-real-ip").value_or("")))
         claimed.push_back(real->text());
-    return claimed;
 }
 
 }  // namespace asterias::edge_proxy

@@ -11,9 +11,9 @@ class Balancers {
 public:
     explicit Balancers(const Options& options);
 
-    // If a trusted balancer names a client, that client replaces `peer`. Otherwise, returns the
-    // addresses that the headers claim for the client, which may only take rights away.
-    std::vector<std::string> operator()(const http::Head& head, port::PeerIdentity& peer) const;
+    // If a trusted balancer names a client, that client replaces `peer`. Otherwise, `peer` gets
+    // the addresses that the headers claim for the client, which may only take rights away.
+    void operator()(const http::Head& head, port::PeerIdentity& peer) const;
 
 private:
     route::TrustedNetworks trusted_;

@@ -167,7 +167,7 @@ Checked<> S3Call::enforce(Verdict found, const policy::Question& question) {
     if (is_allowing(found)) return {};
     const std::string denial = found == Verdict::Denied ? edge::denial_of(question) : "";
     const char* hint =
-        access_.claimed_addresses.empty()
+        access_.claimed_addresses().empty()
             ? ""
             : ". A header names another client, so a policy must allow both addresses, "
               "unless the sender is in proxy-trusted-networks";
