@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 
+#include "base/log.h"
 #include "core/trust/identity.h"
 #include "port/object_store.h"
 #include "service/cluster/access.h"

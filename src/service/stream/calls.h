@@ -8,6 +8,7 @@
 
 #include "core/stream/types.h"
 #include "service/cluster/access.h"
+#include "service/rpc/frame.h"
 
 namespace asterias::stream {
 

@@ -3,6 +3,8 @@
 // the next ring, and removes copies that have left and are empty. Threading: shard 0.
 #pragma once
 
+#include "base/log.h"
+#include "service/ap/placement.h"
 #include "service/cluster/access.h"
 
 namespace asterias::node {

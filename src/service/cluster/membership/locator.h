@@ -10,6 +10,7 @@
 #include <map>
 #include <set>
 
+#include "base/log.h"
 #include "service/cluster/access.h"
 
 namespace asterias::node {

@@ -3,6 +3,7 @@
 // Threading: shard 0.
 #pragma once
 
+#include "base/log.h"
 #include "service/cluster/access.h"
 #include "wire/admin/nodes.h"
 

@@ -9,6 +9,7 @@
 
 #include <set>
 
+#include "base/log.h"
 #include "core/recovery/plan.h"
 #include "service/cluster/access.h"
 #include "wire/admin/nodes.h"
