@@ -1,6 +1,6 @@
-#include "app/server/machine.h"
-
 #include <gtest/gtest.h>
+
+#include "app/server/machine.h"
 
 namespace asterias::app {
 namespace {

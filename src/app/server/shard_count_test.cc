@@ -1,8 +1,8 @@
-#include "app/server/machine.h"
-
 #include <map>
 
 #include <gtest/gtest.h>
+
+#include "app/server/machine.h"
 
 namespace asterias::app::shard_count_test {
 namespace {
