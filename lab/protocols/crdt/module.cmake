@@ -1,1 +1,1 @@
-module(COLD DEPS base core/dynamo)
+module(WARM DEPS base core/dynamo)

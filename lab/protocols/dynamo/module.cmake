@@ -1,1 +1,1 @@
-module(COLD DEPS base core/dynamo wire core/peer)
+module(WARM DEPS base core/dynamo wire core/peer)

@@ -1,1 +1,1 @@
-module(COLD DEPS base core/peer)
+module(WARM DEPS base core/peer)
