@@ -20,6 +20,8 @@ std::string counts_in(const Result<DemoText>& text) {
     return all + (text->note.empty() ? "" : " | " + text->note);
 }
 
+std::string shown_word(const std::string& word) { return shown(word); }
+
 std::string in_order(const DemoText& text) {
     std::string all;
     for (const uint32_t item : text.items)
@@ -160,12 +162,12 @@ TEST(DemoScreen, NumbersAndLinesAreMadeToFit) {
 }
 
 TEST(DemoScreen, AWordThatIsShownCommandsNoTerminal) {
-    EXPECT_EQ(shown("a\x1b[2Jb"), "'a\\x1b[2Jb'");
-    EXPECT_EQ(shown("a\xc2\x9b"
-                    "b"),
+    EXPECT_EQ(shown_word("a\x1b[2Jb"), "'a\\x1b[2Jb'");
+    EXPECT_EQ(shown_word("a\xc2\x9b"
+                         "b"),
               "'a\\xc2\\x9bb'");
-    EXPECT_EQ(shown("caf\xe9"), "'caf\\xe9'");
-    EXPECT_EQ(shown("caf\xc3\xa9"), "'caf\xc3\xa9'");
+    EXPECT_EQ(shown_word("caf\xe9"), "'caf\\xe9'");
+    EXPECT_EQ(shown_word("caf\xc3\xa9"), "'caf\xc3\xa9'");
     EXPECT_EQ(shown(std::string(40, 'x')), "'" + std::string(32, 'x') + "...' (40 bytes)");
     EXPECT_EQ(shown(std::string(31, 'x') + "\xc3\xa9"),
               "'" + std::string(31, 'x') + "...' (33 bytes)");
