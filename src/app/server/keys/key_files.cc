@@ -157,6 +157,7 @@ Result<> StoreKeys::keep(const std::string& id, const Bytes& ticket) {
 
 std::vector<std::string> StoreKeys::ids() const {
     std::vector<std::string> all;
+    all.reserve(held_.size());
     for (const auto& [id, held] : held_)
         all.push_back(id);
     return all;
