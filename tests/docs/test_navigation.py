@@ -13,6 +13,7 @@ def test_every_page_for_users_is_in_the_navigation_once():
     pages = {page for page in pages if not page.startswith("docs/internals/")}
     pages -= {manual.INDEX, *manual.FOLDER_INDEXES}
     listed = collections.Counter(e.path for rows in manual.navigation().values() for e in rows)
+    pages.discard("docs/next.md")  # the next steps of contributors
     assert sorted(pages - listed.keys()) == [], "Add a row to docs/README.md, and run ./dev docs"
     assert [page for page, count in listed.items() if count > 1] == []
 
