@@ -63,6 +63,7 @@ ERROR_TABLES = pathlib.PurePosixPath("src/wire/errors/kinds.cc")
 # What searches a text, and the names under which the text of an error usually appears.
 SEARCH = r"(?:\.|->)(?:starts_with|ends_with|contains|r?find)\(\s*"
 ERROR_TEXT = r"(?:\b(?:error|context|why|refusal)|\btext\.(?:view|str)\(\))"
+REPLACED_TEXT = re.compile(r"(?:reply|error|refusal)_?(?:\.|->)text\s*=(?!=)")
 # The name of a feature's command, or a keyword that is appended to a request.
 COMMAND_TEXT = re.compile(r'"[A-Z]{2,}\.[A-Z]{2,}"|push_back\(\s*Bytes::literal\("[A-Z]{2,}"')
 # The fields of replies are in lower case. Consul's forms have a member_of for names in capitals.
@@ -290,6 +291,13 @@ class Tidy:
                     text.count("\n", 0, match.start()) + 1,
                     "tests the text of an error. Use errors::is or errors::classify "
                     "(wire/errors/kinds.h), and add a kind there if none fits.",
+                )
+            for match in REPLACED_TEXT.finditer(text):
+                self.find(
+                    path,
+                    text.count("\n", 0, match.start()) + 1,
+                    "replaces the text of a reply, which would keep the kind of an earlier error. "
+                    "Assign a whole reply.",
                 )
         source = "\n".join(sent)
         for row in re.finditer(r'\{\w+, (?:Start|End|Anywhere), "([^"]+)"', tables):

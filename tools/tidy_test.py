@@ -52,6 +52,10 @@ class Errors(Tree):
             self.write("src/edge/t.cc", f"\nbool x = {test};\n")
             self.assert_one("src/edge/t.cc:2 tests the text of an error")
 
+    def test_a_replaced_text_of_a_reply_is_found(self):
+        self.write("src/edge/t.cc", "\nvoid f() { slot.reply.text = longer; }\n")
+        self.assert_one("src/edge/t.cc:2 replaces the text of a reply")
+
     def test_other_texts_comments_and_tests_may_be_searched(self):
         self.write("src/edge/t_test.cc", 'bool x = error.starts_with("OOM");\n')
         self.write(

@@ -180,8 +180,8 @@ Decided evaluate_restore(const Boundary& now, const Bytes& encoded, Place place,
     Decided decided;
     kv::Reply& reply = decided.evaluation.reply;
     if (!taken) {
-        reply.kind = kv::Reply::Kind::Error;
-        reply.text = Bytes::copy("ERR nothing was done: " + taken.error().context);
+        reply = kv::Reply::error(Bytes::copy("ERR nothing was done: " + taken.error().context),
+                                 errors::None);
         return decided;
     }
     const Restoring& state = restorer.boundary.restoring;

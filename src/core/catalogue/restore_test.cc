@@ -188,9 +188,9 @@ TEST_F(ForgedTest, RecordsThatNoCommandStoresAreRefused) {
 
 TEST_F(ForgedTest, RepliesThatADoorCannotWriteAreRefused) {
     using enum kv::Reply::Kind;
-    EXPECT_TRUE(load_result({.kind = Map, .items = {kv::Reply::status("a"), kv::Reply::nil()}}));
-    EXPECT_FALSE(load_result({.kind = Map, .items = {kv::Reply::nil()}}));
-    EXPECT_FALSE(load_result({.kind = Array, .items = {kv::Reply::status("a\r\nb")}}));
+    EXPECT_TRUE(load_result({Map, 0, {}, {kv::Reply::status("a"), kv::Reply::nil()}}));
+    EXPECT_FALSE(load_result({Map, 0, {}, {kv::Reply::nil()}}));
+    EXPECT_FALSE(load_result({Array, 0, {}, {kv::Reply::status("a\r\nb")}}));
     EXPECT_FALSE(load_result(kv::Reply::error("MOVED to another keyspace")));
 }
 

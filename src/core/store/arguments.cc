@@ -49,7 +49,9 @@ bool is_word(const Bytes& argument, std::string_view lower) {
     return std::ranges::equal(argument.view(), lower, {}, lower_letter);
 }
 
-Reply error_of(std::string_view text) { return {Reply::Kind::Error, 0, Bytes::copy(text), {}}; }
+Reply error_of(std::string_view text, errors::Kind specific) {
+    return Reply::error(Bytes::copy(text), specific);
+}
 
 Reply wrong_arity(const Run& run) {
     const std::string name(find_call(run.c.number)->name);

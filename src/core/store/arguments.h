@@ -26,7 +26,7 @@ inline constexpr std::string_view kNoNumber = "ERR increment would produce NaN o
 inline constexpr std::string_view kOutOfRange = "ERR value is out of range";
 // Compares `argument` with the lower-case word `lower`, ignoring case.
 bool is_word(const Bytes& argument, std::string_view lower);
-Reply error_of(std::string_view text);
+Reply error_of(std::string_view text, errors::Kind specific = errors::None);
 Reply wrong_arity(const Run& run);
 // Returns an error if a blocking command's timeout is invalid. The protocol server does the wait.
 std::optional<Reply> timeout_error(const Bytes& argument);

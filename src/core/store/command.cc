@@ -201,7 +201,16 @@ Command decode_command(wire::Reader& in, int depth) {
     return c;
 }
 
-void encode(wire::Writer& out, const Reply& r) {
+namespace {
+
+constexpr uint8_t kErrorWithKind = 21;  // sent in place of a Reply::Kind
+
+template <bool kWithKinds>
+void encode_reply(wire::Writer& out, const Reply& r) {
+    if (kWithKinds && r.kind == Reply::Kind::Error && r.error_kind >= errors::Plain) [[unlikely]] {
+        out.u8(kErrorWithKind).u8(static_cast<uint8_t>(r.error_kind)).bytes(r.text);
+        return;
+    }
     out.u8(static_cast<uint8_t>(r.kind));
     switch (r.kind) {
         case Reply::Kind::Ok:
@@ -227,11 +236,9 @@ void encode(wire::Writer& out, const Reply& r) {
         case Reply::Kind::Pairs:
             out.varint(r.items.size());
             for (const auto& item : r.items)
-                encode(out, item);
+                encode_reply<kWithKinds>(out, item);
     }
 }
-
-namespace {
 
 Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
     Reply r;
@@ -276,12 +283,20 @@ Reply decode_reply(wire::Reader& in, int depth, size_t& items_left) {
             }
             break;
         default:
-            in.set_failed();
+            if (kind == kErrorWithKind) {
+                r.kind = Reply::Kind::Error;
+                r.error_kind = static_cast<errors::Kind>(in.u8());
+                r.text = in.bytes();
+            }
+            if (r.error_kind < errors::Plain) in.set_failed();
     }
     return r;
 }
 
 }  // namespace
+
+void encode(wire::Writer& out, const Reply& reply) { encode_reply<false>(out, reply); }
+void encode_with_kinds(wire::Writer& out, const Reply& reply) { encode_reply<true>(out, reply); }
 
 Reply decode_reply(wire::Reader& in) {
     size_t items_left = kReplyItemsMax;

@@ -80,10 +80,11 @@ struct Aborted {
 // Ends a script that needs more than its group has, so that its gateway runs it over several groups
 // (docs/internals/adr/0081-scripts-over-groups.md). No client receives this error, and no script
 // can return it.
-inline constexpr std::string_view kLeavesGroup = "MOVED to a coordinator";
-inline constexpr std::string_view kMayNotLeaveYet =
+inline constexpr errors::Text kLeavesGroup{"MOVED to a coordinator", errors::Moved};
+inline constexpr errors::Text kMayNotLeaveYet{
     "CROSSKEYSPACE nothing was done: the script uses another keyspace or partition, a queue or a "
-    "topic. Run asterias upgrade finalize to lift this limit";
+    "topic. Run asterias upgrade finalize to lift this limit",
+    errors::NotFinalized};
 
 [[noreturn]] inline void leave_group(const Context& context) {
     throw Aborted{Reply::error(context.level >= Level::Packs ? kLeavesGroup : kMayNotLeaveYet)};
@@ -94,9 +95,10 @@ inline bool leaves_group(const Reply& reply) {
 }
 
 // What would need a newer level than that of the cluster.
-inline constexpr std::string_view kNotReleased =
+inline constexpr errors::Text kNotReleased{
     "ERR this cluster was upgraded, and stores only what the earlier version can read until "
-    "asterias upgrade finalize is run; after that, the earlier version can no longer be started";
+    "asterias upgrade finalize is run; after that, the earlier version can no longer be started",
+    errors::NotFinalized};
 
 inline constexpr size_t kValueBytesMax = 16 * 1024 * 1024;
 inline constexpr size_t kStoredReplyBytesMax = 4 * 1024;

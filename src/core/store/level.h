@@ -21,6 +21,7 @@ enum class Level : uint8_t {
     // The bulk engine keeps large values in packs. Topics and files have eight or more groups.
     Packs = 6,
     // A history has an identity, a cluster can be paused, and internal names are reserved.
+    // A forwarded error names its kind.
     Histories = 7,
 };
 inline constexpr Level kNewestLevel = Level::Histories;

@@ -45,7 +45,7 @@ Evaluation well_formed(Evaluation evaluation, Level level) {
 }
 
 Reply internal_error(std::string_view what) {
-    return {Reply::Kind::Error, 0, Bytes::copy(std::string(kInternalError).append(what)), {}};
+    return Reply::error(Bytes::copy(std::string(kInternalError).append(what)), errors::Internal);
 }
 
 }  // namespace asterias::kv

@@ -123,7 +123,7 @@ TEST_F(AmqpDoorTest, AFullDiskOrQuotaBlocksThePublisherUntilThereIsRoom) {
     begin();
     const Methods expected{Method::ConnectionBlocked, Method::ConnectionUnblocked,
                            Method::BasicAck};
-    for (const std::string_view full : {execute::kDiskFull, edge::kQuotaError})
+    for (const std::string_view full : {std::string_view(execute::kDiskFull), edge::kQuotaError})
         EXPECT_EQ(publish({full, full}), expected) << full;
 }
 

@@ -183,11 +183,12 @@ void Session::send() {
 }
 
 void Session::on_reply(const kv::Reply& reply) {
-    if (reply.kind == kv::Reply::Kind::Error) return on_error(reply.text.view());
+    if (reply.kind == kv::Reply::Kind::Error) return on_error(reply);
     if (is_closing_) return end(nullptr);
     const auto report = queue::decode<queue::Report>(reply.text);
     if (!report || report->steps_run > sent_steps_)
-        return on_error("ERR the leader of the queues has sent a reply that this node cannot read");
+        return on_error(kv::Reply::error(
+            "ERR the leader of the queues has sent a reply that this node cannot read"));
     if (is_growing()) set_blocked({});
     is_open_ = true;
     is_in_doubt_ = false;
@@ -261,7 +262,8 @@ void Session::set_blocked(std::string_view why) {
         listener_->on_blocked(why);
 }
 
-void Session::on_error(std::string_view error) {
+void Session::on_error(const kv::Reply& reply) {
+    const std::string_view error = reply.text.view();
     if (error == queue::kSessionLost) {
         const amqp::Fault lost{amqp::Code::ConnectionForced,
                                "the store has ended this session; connect again"};
@@ -274,7 +276,7 @@ void Session::on_error(std::string_view error) {
     }
     bool is_full = false;
     std::optional<amqp::Fault> fault;  // if unset, the methods are retried
-    switch (errors::classify(error, {errors::DiskFull})) {
+    switch (errors::classify(reply, {errors::DiskFull})) {
         case errors::TryAgain:
         case errors::ClusterDown:
         case errors::Loading:  // lasts only until the keyspace is restored

@@ -79,7 +79,7 @@ private:
     void form_command(size_t steps);
     void send();
     void on_reply(const kv::Reply& reply);
-    void on_error(std::string_view error);
+    void on_error(const kv::Reply& reply);
     void take_results(const queue::Report& report);
     void take_claims(const queue::Report& report);
     void fail(const amqp::Fault& fault);

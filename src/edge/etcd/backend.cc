@@ -17,9 +17,9 @@ constexpr size_t kSecretDigits = 64;
 constexpr size_t kLargeReplyBytes = 256 * 1024, kBytesPerPauseMicrosecond = 1000;
 
 // etcd clients use both the code and the text of a status to decide whether to retry.
-Status status_of(std::string_view error) {
-    const auto own = [error](Code code) {
-        return Status{code, "asterias: " + std::string(errors::sentence(error))};
+Status status_of(const kv::Reply& error) {
+    const auto own = [&error](Code code) {
+        return Status{code, "asterias: " + std::string(errors::sentence(error.text.view()))};
     };
     const errors::Kind kind =
         errors::classify(error, {errors::DiskFull, errors::Overloaded, errors::LeaderChanged});
@@ -52,7 +52,8 @@ void refuse(auto& any_done, Status status) {
 }  // namespace
 
 bool is_late(const Status& status) {
-    return status == status_of(execute::kOverdue) || status == status_of(execute::kTooSlow);
+    return status == status_of(kv::Reply::error(execute::kOverdue)) ||
+           status == status_of(kv::Reply::error(execute::kTooSlow));
 }
 
 Backend::Backend(edge::Gateway& gateway, NodeState& node)
@@ -164,7 +165,7 @@ void Backend::hand_out(kv::Reply& reply, size_t bytes, AnyDone& done) {
     send_waiting();
     auto stepped = etcd::stepped_in(reply);
     if (!stepped && reply.kind == kv::Reply::Kind::Error) {
-        const Status status = status_of(reply.text.view());
+        const Status status = status_of(reply);
         if (status == etcd::kNoSpace.status()) node_.full_until.store(gateway_.now() + kAlarmTime);
         return refuse(done, status);
     }

@@ -68,7 +68,7 @@ TEST_F(EtcdDoorTest, AnUnknownOutcomeIsATimeOutAndIsNotRepeated) {
 
 TEST_F(EtcdDoorTest, AFullDiskOrQuotaIsExceededSpace) {
     begin();
-    for (const std::string_view full : {execute::kDiskFull, edge::kQuotaError})
+    for (const std::string_view full : {std::string_view(execute::kDiskFull), edge::kQuotaError})
         EXPECT_TRUE(is_http(put_fails_with(full), 429, "database space exceeded")) << full;
 }
 

@@ -470,7 +470,7 @@ void FileSteps::open(const file::Object& object) {
         return finish(error_of(
             "ERR a reply has at most 16 MiB of a file (file-read-bytes-max). Read it in ranges "
             "with OFFSET and LENGTH, or with asterias file get"));
-    if (gateway_.command_budget.refuses()) return finish(error_of(execute::kBusyMemory));
+    if (gateway_.command_budget.refuses()) return finish(kv::Reply::error(execute::kBusyMemory));
     charge(bytes);
     content_ = BytesBuilder(bytes);
     download_.emplace(files_, object, Download::Range{request_.offset, bytes}, "",

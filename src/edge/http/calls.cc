@@ -53,10 +53,10 @@ std::string_view name_of(const edge::Call& call) {
 
 using Kind = kv::Reply::Kind;
 
-int status_of(std::string_view error) {
+int status_of(const kv::Reply& error) {
     const errors::Kind kind = errors::classify(error, {errors::ValueTooLarge, errors::Internal});
     // A script may return an error code without a message.
-    if (kind != errors::ValueTooLarge && !error.contains(' ')) return 400;
+    if (kind != errors::ValueTooLarge && !error.text.view().contains(' ')) return 400;
     // clang-format off
     switch (kind) {
         using enum errors::Kind;
@@ -219,7 +219,7 @@ void append_score(std::string& out, std::string_view text) {
 }
 
 void append(std::string& out, AsJson value) {
-    const auto& [kind, integer, text, items] = value.reply;
+    const auto& [kind, error_kind, integer, text, items] = value.reply;
     switch (kind) {
         case Kind::Ok:
             return json::append(out, "OK");
@@ -350,7 +350,7 @@ Response response_of(const edge::Answer& answer, bool transaction) {
     json::Object body;
     if (answer.failed()) {
         if (answer.refused_at) body.add("index", *answer.refused_at);
-        return problem(status_of(reply.text.view()), reply.text.view(), body);
+        return problem(status_of(reply), reply.text.view(), body);
     }
     if (transaction)
         body.add("results", json::Array::of(reply.items, outcome_of));

@@ -107,7 +107,7 @@ TEST_F(MqttDoorTest, ACommandThatFailsOrIsInDoubtIsRepeatedUnchanged) {
 
 TEST_F(MqttDoorTest, AFullDiskOrQuotaRefusesTheMessageAndKeepsTheConnection) {
     begin();
-    for (const std::string_view full : {execute::kDiskFull, edge::kQuotaError})
+    for (const std::string_view full : {std::string_view(execute::kDiskFull), edge::kQuotaError})
         EXPECT_EQ(verdict_in(publish({full})), std::pair(Type::PubAck, Reason::QuotaExceeded))
             << full;
     EXPECT_EQ(verdict_in(publish({})), std::pair(Type::PubAck, Reason::Success));

@@ -96,7 +96,7 @@ TEST_F(ProxyDoorTest, TheNodeCountsARateLimitItselfAfterAnyErrorOfTheStore) {
     begin(R"(,"limit":[{"by":"header:x-tenant","calls":1,"per":"60s"}])");
     int tenant = 0;
     for (const std::string_view error :
-         {execute::kClusterDown, execute::kUnknown, execute::kDiskFull}) {
+         {execute::kClusterDown, execute::kUnknown, std::string_view(execute::kDiskFull)}) {
         store.script = [error](const kv::Command&) { return kv::Reply::error(error); };
         const size_t before = store.asked.size();
         const std::string get = request("GET", "X-Tenant: " + std::to_string(++tenant) + "\r\n");

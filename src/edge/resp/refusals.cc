@@ -36,8 +36,7 @@ bool waits_for_turn(const Slot& slot) { return slot.pending && slot.pending->wai
 void refuse_waiting(Slot& slot, const std::string& why) {
     if (!waits_for_turn(slot) || !slot.pending->cancel()) return;
     slot.pending.reset();
-    slot.reply = kv::Reply::error("");
-    slot.reply.text = Bytes::copy(why);
+    slot.reply = edge::error_of(why);
     slot.ready = true;
 }
 
@@ -67,7 +66,7 @@ bool Refusals::settle_first() {
     client_.intake.release(Hold::Refusal);
     opening_ = kNoSlot;
     if (skipped) {
-        first.reply.text = Bytes::copy(std::string(kSkipped) + why);
+        first.reply = edge::error_of(std::string(kSkipped) + why);
         return true;
     }
     for (size_t i = 1; i < end; ++i)

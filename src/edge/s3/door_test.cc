@@ -55,7 +55,7 @@ TEST_F(S3DoorTest, ADeletionInDoubtIsAnInternalErrorAndIsNotRepeated) {
 
 TEST_F(S3DoorTest, AFullDiskOrQuotaIsInsufficientStorageAtOnce) {
     begin();
-    for (const std::string_view full : {execute::kDiskFull, edge::kQuotaError}) {
+    for (const std::string_view full : {std::string_view(execute::kDiskFull), edge::kQuotaError}) {
         fail_with({full});
         EXPECT_TRUE(is_http(response_to(kPut), 507, "<Code>InsufficientStorage<")) << full;
     }

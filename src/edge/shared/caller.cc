@@ -290,7 +290,7 @@ void Caller::count_errors(kv::Reply& reply) {
     std::string text = reply.text.str();
     gateway.recorder.count_error(text);
     std::ranges::replace_if(text, [](char c) { return c == '\r' || c == '\n'; }, ' ');
-    reply.text = Bytes::copy(text);
+    reply = kv::Reply::error(Bytes::copy(text), reply.error_kind);
 }
 
 void Caller::give_up() {

@@ -106,8 +106,8 @@ std::string_view text_of(Refusal why) {
     return "ERR nothing was done: the request on files is malformed";
 }
 
-Refusal refusal_in_error(std::string_view text) {
-    switch (errors::classify(text, {errors::DiskFull, errors::NotFinalized})) {
+Refusal refusal_in_error(const kv::Reply& error) {
+    switch (errors::classify(error, {errors::DiskFull, errors::NotFinalized})) {
         case errors::NotFinalized:
             return Refusal::NotFinalized;
         case errors::Unknown:
@@ -135,8 +135,7 @@ kv::Command renewal_of(Table table, uint64_t id) {
 Failure failure_of(Refusal why) { return {why, std::string(text_of(why))}; }
 
 Failure failure_in(const kv::Reply& reply) {
-    if (reply.kind == kv::Reply::Kind::Error)
-        return {refusal_in_error(reply.text.view()), reply.text.str()};
+    if (reply.kind == kv::Reply::Kind::Error) return {refusal_in_error(reply), reply.text.str()};
     if (reply.kind == kv::Reply::Kind::Integer && reply.integer > 0 &&
         reply.integer <= std::to_underlying(Refusal::Unavailable))
         return failure_of(static_cast<Refusal>(reply.integer));

@@ -62,7 +62,7 @@ kv::Reply begin_program(Store& store, const Request& request) {
             "ERR 1000 programs and cron entries have not ended (job-programs-max); wait for some, "
             "or kill them");
     if (const std::string why = why_never(store, request.spec.demand); !why.empty())
-        return kv::error_of("ERR the program cannot run: " + why);
+        return kv::error_of("ERR the program cannot run: " + why, errors::JobRefused);
     if (!store.exists()) kv::ring_all(store.run());
     Program made = program_of(store, request, earlier);
     if (earlier) store.forget(*earlier);

@@ -29,12 +29,14 @@ std::string quoted_name(const Bytes& name) {
 
 Reply no_key_or_group(const Run& run, size_t key, const Bytes& group, std::string_view more) {
     return error_of("NOGROUP No such key " + quoted_name(run.c.keys[key]) + " or consumer group " +
-                    quoted_name(group) + std::string(more));
+                        quoted_name(group) + std::string(more),
+                    errors::MissingOperand);
 }
 
 Reply no_group(const Run& run, const Bytes& group) {
     return error_of("NOGROUP No such consumer group " + quoted_name(group) + " for key name " +
-                    quoted_name(run.c.keys[0]));
+                        quoted_name(run.c.keys[0]),
+                    errors::MissingOperand);
 }
 
 Reply wrong_subcommand(const Run& run, std::string_view container) {

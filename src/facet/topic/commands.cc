@@ -12,8 +12,8 @@ namespace {
 
 using kv::Reply;
 
-constexpr std::string_view kTooManyTopics =
-    "ERR the cluster has 100000 topics (topics-max); delete one first";
+constexpr errors::Text kTooManyTopics{
+    "ERR the cluster has 100000 topics (topics-max); delete one first", errors::TooManyTopics};
 
 Reply bad_call() { return Reply::error(kv::kSyntaxError); }
 

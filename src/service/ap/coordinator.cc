@@ -254,9 +254,9 @@ port::Task<> Coordinator::keep_up(GroupId copy) {
     has_new_views_ = true;  // the site may take writes again
 }
 
-void Coordinator::refuse(execute::Completion done, std::string_view error) {
-    shard_.post([done = std::move(done), text = Bytes::copy(error)]() mutable {
-        done({{Reply::Kind::Error, 0, std::move(text), {}}, {}});
+void Coordinator::refuse(execute::Completion done, std::string_view error, errors::Kind kind) {
+    shard_.post([done = std::move(done), text = Bytes::copy(error), kind]() mutable {
+        done({Reply::error(std::move(text), kind), {}});
     });
 }
 
@@ -272,7 +272,7 @@ void Coordinator::run(execute::Request request, execute::Completion done) {
     if (!refusal) refusal = refusal_of(*view, command, request.demand);
     if (refusal) return refuse(std::move(done), *refusal);
     if (chains_.size() + command.keys.size() > kChainsMax)
-        return refuse(std::move(done), execute::kBusy);
+        return refuse(std::move(done), execute::kBusy, execute::kBusy.kind);
     if (command.keys.size() > 1 || command.op == kv::Op::MSet)
         return split(std::move(request), std::move(done));
     const KeyspaceId keyspace = command.keyspace;

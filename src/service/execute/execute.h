@@ -140,8 +140,9 @@ inline constexpr std::string_view kOnTheirWay =
 inline constexpr std::string_view kTooSlow =  // only for reads
     "TRYAGAIN nothing was changed: the leader did not answer in time (command-timeout); "
     "send the command again";
-inline constexpr std::string_view kTryAgain =
-    "TRYAGAIN nothing was done: the leader changed while the command was under way; send it again";
+inline constexpr errors::Text kTryAgain{
+    "TRYAGAIN nothing was done: the leader changed while the command was under way; send it again",
+    errors::LeaderChanged};
 inline constexpr std::string_view kOverdue =
     "TRYAGAIN nothing was done: the leader is busy, and did not get to the command in time "
     "(command-timeout). Run asterias why to see the reason";
@@ -151,15 +152,18 @@ inline constexpr std::string_view kSilentLeader =
 inline constexpr std::string_view kKeyspaceChanged =
     "TRYAGAIN nothing was done: a keyspace was being created or dropped while the command was "
     "under way; send it again";
-inline constexpr std::string_view kBusy =
+inline constexpr errors::Text kBusy{
     "TRYAGAIN nothing was done: too many commands are unanswered (router-inflight-max); "
-    "send the command again";
-inline constexpr std::string_view kBusyMemory =
+    "send the command again",
+    errors::Overloaded};
+inline constexpr errors::Text kBusyMemory{
     "TRYAGAIN nothing was done: unanswered commands hold too much memory (inflight-bytes-max); "
-    "send the command again";
-inline constexpr std::string_view kBusyLeader =
+    "send the command again",
+    errors::Overloaded};
+inline constexpr errors::Text kBusyLeader{
     "TRYAGAIN nothing was done: the leader has too much unfinished work (replica-queue-max, "
-    "replica-queue-bytes-max, rpc-unsent-bytes-max); send the command again";
+    "replica-queue-bytes-max, rpc-unsent-bytes-max); send the command again",
+    errors::Overloaded};
 // It begins as in Redis.
 inline constexpr std::string_view kBusyScript =
     "BUSY Redis is busy running a script. You can only call SCRIPT KILL or FUNCTION KILL, or wait "
@@ -169,9 +173,10 @@ inline constexpr std::string_view kContended =
     "(command-timeout). Run asterias transaction list to see who holds them";
 inline constexpr std::string_view kTooLarge =
     "ERR nothing was done: the command is too large to be sent between nodes (command-bytes-max)";
-inline constexpr std::string_view kDiskFull =
+inline constexpr errors::Text kDiskFull{
     "TRYAGAIN nothing was done: the disk of the leader is full. Delete keys, or make room on that "
-    "disk. Reads and deletions are served";
+    "disk. Reads and deletions are served",
+    errors::DiskFull};
 inline constexpr std::string_view kCopyMissing =
     "CLUSTERDOWN nothing was done: this keyspace has the mode sync, and one of its copies does not "
     "answer. Run asterias why to see how to go on without it";
@@ -193,9 +198,9 @@ inline constexpr std::string_view kUnknownResult =
 
 // Sent from a group to its gateways, and never to a client: nothing was done, because the keys
 // belong to another group, or soon will.
-inline constexpr std::string_view kMoved = "MOVED to another keyspace";
+inline constexpr errors::Text kMoved{"MOVED to another keyspace", errors::Moved};
 // The same, and that group will never serve them again.
-inline constexpr std::string_view kMovedForGood = "MOVED to another partition";
+inline constexpr errors::Text kMovedForGood{"MOVED to another partition", errors::Moved};
 inline bool says_moved(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error &&
            (reply.text.view() == kMoved || reply.text.view() == kMovedForGood);

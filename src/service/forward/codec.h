@@ -6,6 +6,7 @@
 
 #include "core/raft/types.h"
 #include "core/store/command.h"
+#include "core/store/level.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -86,7 +87,7 @@ struct Answered {
     uint64_t epoch = 0;
     Answer answer;
 };
-void write_answered(wire::Writer& out, const Answered& answered);
+void write_answered(wire::Writer& out, const Answered& answered, kv::Level level);
 Answered read_answered(wire::Reader& in);
 
 }  // namespace asterias::replica

@@ -123,6 +123,21 @@ TEST(Codec, ForwardedCommandsRoundTripAndEveryTruncationIsRefused) {
     }
 }
 
+TEST(Codec, AnErrorNamesItsKindOnlyAfterTheUpgradeIsFinalized) {
+    const auto sent = [](errors::Kind kind, kv::Level level) {
+        Answered answered;
+        answered.answer.kind = Answer::Kind::Done;
+        answered.answer.reply = kv::Reply::error(errors::Text{"TRYAGAIN no room", kind});
+        wire::Writer out;
+        write_answered(out, answered, level);
+        return out.take();
+    };
+    EXPECT_EQ(sent(errors::DiskFull, kv::Level::Packs), sent(errors::None, kv::Level::Packs));
+    wire::Reader in(sent(errors::DiskFull, kv::Level::Histories));
+    EXPECT_EQ(read_answered(in).answer.reply.error_kind, errors::DiskFull);
+    EXPECT_TRUE(in.ok() && in.at_end());
+}
+
 TEST(Codec, AnswersRoundTripAndEveryTruncationIsRefused) {
     for (auto kind :
          {Answer::Kind::Done, Answer::Kind::NotLeader, Answer::Kind::Lost, Answer::Kind::Refused,
@@ -130,10 +145,12 @@ TEST(Codec, AnswersRoundTripAndEveryTruncationIsRefused) {
           Answer::Kind::Running, Answer::Kind::Advanced}) {
         wire::Writer out;
         const bool done = kind == Answer::Kind::Done;
-        write_answered(out, {3,
-                             4,
-                             {kind, NodeId(5), Term(6), LogIndex(7),
-                              done ? kv::Reply::number(-8) : kv::Reply::nil(), 9}});
+        write_answered(out,
+                       {3,
+                        4,
+                        {kind, NodeId(5), Term(6), LogIndex(7),
+                         done ? kv::Reply::number(-8) : kv::Reply::nil(), 9}},
+                       kv::kNewestLevel);
         const Bytes whole = out.take();
         wire::Reader in(whole);
         const auto a = read_answered(in);

@@ -299,7 +299,9 @@ void Router::release(uint64_t serial, Parked&& what, const Wanted& wanted) {
     if (wanted.crosses && crossings_ && catalogue_->has_transactions)
         return cross(serial, std::move(what));
     if (wanted.crosses)
-        return fail_later(std::move(what.done), Bytes::copy(why_it_crosses(what.command)));
+        return fail_later(std::move(what.done),
+                          kv::Reply::error(Bytes::copy(why_it_crosses(what.command)),
+                                           crossings_ ? errors::NotFinalized : errors::Plain));
     if (!wanted.to)
         return shard_.post(
             [done = std::move(what.done), op = what.command.op, listing = listing_]() mutable {

@@ -68,13 +68,17 @@ void Router::wake() {
 }
 
 void Router::fail_later(execute::Completion done, std::string_view literal) {
-    fail_later(std::move(done), Bytes::literal(literal));
+    fail_later(std::move(done), kv::Reply::error(literal));
 }
 
-void Router::fail_later(execute::Completion done, Bytes error) {
+void Router::fail_later(execute::Completion done, errors::Text error) {
+    fail_later(std::move(done), kv::Reply::error(error));
+}
+
+void Router::fail_later(execute::Completion done, kv::Reply error) {
     unavailable_.add();
     shard_.post([done = std::move(done), error = std::move(error)]() mutable {
-        done({{kv::Reply::Kind::Error, 0, std::move(error), {}}, {}});
+        done({std::move(error), {}});
     });
 }
 
@@ -230,7 +234,8 @@ void Router::give_up_overtaken_reads(Group& g) {
         } else if (f.epoch && !f.resolved && overtaken.contains(f.stream) &&
                    !MUTANT(router_reads_overtaken)) {
             mark_resolved(f);
-            fail_later(std::move(f.done), f.unheard ? execute::kSilentLeader : execute::kTryAgain);
+            fail_later(std::move(f.done), f.unheard ? kv::Reply::error(execute::kSilentLeader)
+                                                    : kv::Reply::error(execute::kTryAgain));
         }
     }
     drop_resolved(g);
@@ -342,13 +347,14 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
 }
 
 // The answer Refused has no reason. No command expires at the leader before its first deadline.
-std::string_view Router::why_refused(const Flight& f, Answer::Kind kind) const {
-    if (kind == Answer::Kind::Busy) return execute::kBusyLeader;
-    if (kind == Answer::Kind::Full) return execute::kDiskFull;
-    if (kind == Answer::Kind::BehindScript) return execute::kBusyScript;
-    if (kind == Answer::Kind::Short) return execute::kCopyMissing;
-    if (f.begun + f.timeout <= shard_.clock().now()) return execute::kOverdue;
-    return f.unheard ? execute::kSilentLeader : execute::kTryAgain;
+kv::Reply Router::why_refused(const Flight& f, Answer::Kind kind) const {
+    if (kind == Answer::Kind::Busy) return kv::Reply::error(execute::kBusyLeader);
+    if (kind == Answer::Kind::Full) return kv::Reply::error(execute::kDiskFull);
+    if (kind == Answer::Kind::BehindScript) return kv::Reply::error(execute::kBusyScript);
+    if (kind == Answer::Kind::Short) return kv::Reply::error(execute::kCopyMissing);
+    if (f.begun + f.timeout <= shard_.clock().now()) return kv::Reply::error(execute::kOverdue);
+    return f.unheard ? kv::Reply::error(execute::kSilentLeader)
+                     : kv::Reply::error(execute::kTryAgain);
 }
 
 // The leader will never evaluate this copy.
@@ -357,8 +363,8 @@ void Router::refused(Group& g, size_t index, const replica::Answered& answered) 
     // One that an earlier epoch refused may be on its way again.
     if (answered.epoch != f.epoch) return;
     if (answered.epoch == g.epoch) accepted(g);
-    const std::string_view why = why_refused(f, answered.answer.kind);
-    if (why == execute::kOverdue) overdue_.add();
+    kv::Reply why = why_refused(f, answered.answer.kind);
+    if (why.text.view() == execute::kOverdue) overdue_.add();
     // Who refuses speaks for one copy; another may be on its way to a later leader (R4).
     if (f.write && f.doubtful) {
         unknown_.add();
@@ -366,7 +372,7 @@ void Router::refused(Group& g, size_t index, const replica::Answered& answered) 
         return resolve(g, index, {kv::Reply::error(execute::kUnknown), {}});
     }
     unavailable_.add();
-    resolve(g, index, {kv::Reply::error(why), {}});
+    resolve(g, index, {std::move(why), {}});
 }
 
 // The target leads: what waited for that may follow.

@@ -240,11 +240,12 @@ private:
     void give_up_overtaken_reads(Group& group);
     void accepted(Group& group);
     void refused(Group& group, size_t index, const replica::Answered& answered);
-    std::string_view why_refused(const Flight& flight, replica::Answer::Kind kind) const;
+    kv::Reply why_refused(const Flight& flight, replica::Answer::Kind kind) const;
     void resolve(Group& group, size_t index, execute::Outcome&& outcome);
     void drop_resolved(Group& group);
     void fail_later(execute::Completion done, std::string_view literal);
-    void fail_later(execute::Completion done, Bytes error);
+    void fail_later(execute::Completion done, errors::Text error);
+    void fail_later(execute::Completion done, kv::Reply error);
     void send_waiting(Group& group);
     void wake();
     uint64_t low_water(const Group& group) const;

@@ -38,8 +38,7 @@ kv::Reply reply_with(std::string_view error) {
 
 bool is_transient(const kv::Reply& error) {
     return is_error(error, kLocked) || is_error(error, kAborted) ||
-           errors::is(error.text.view(), errors::TryAgain, errors::ClusterDown, errors::Unknown,
-                      errors::Moved);
+           errors::is(error, errors::TryAgain, errors::ClusterDown, errors::Unknown, errors::Moved);
 }
 
 // A gateway attaches nothing to a command for the keyspace `default`, whose leader would have found

@@ -116,6 +116,11 @@ Kind general_kind(std::string_view error) {
     return Other;
 }
 
+Kind wider_kind(Kind kind) {
+    if (kind >= ValueTooLarge && kind <= TooManyQueues) return OverLimit;
+    return kind == NoKey ? MissingOperand : kind;
+}
+
 bool has_phrase(std::string_view error, const Phrase& phrase) {
     if (phrase.place == Start) return error.starts_with(phrase.text);
     return phrase.place == End ? error.ends_with(phrase.text) : error.contains(phrase.text);
@@ -151,8 +156,13 @@ const limits::Limit* limit_at_start(std::string_view text) {
 
 }  // namespace
 
-Kind classify(std::string_view error, std::initializer_list<Kind> specific) {
+Kind classify(std::string_view error, std::initializer_list<Kind> specific, Kind named) {
     const Kind general = general_kind(error);
+    if (named != None) {
+        for (const Kind kind : specific)
+            if (kind == named || kind == wider_kind(named)) return kind;
+        return general;
+    }
     for (const Kind kind : specific)
         for (const Phrase& phrase : kPhrases)
             if (phrase.kind == kind && (phrase.general == None || phrase.general == general) &&

@@ -47,6 +47,55 @@ TEST(ErrorKinds, APhraseCountsOnlyInItsPlace) {
     EXPECT_FALSE(is(execute::kBusy, OverLimit));
 }
 
+kv::Reply forwarded(const kv::Reply& reply) {
+    wire::Writer out;
+    kv::encode_with_kinds(out, reply);
+    wire::Reader in(out.take());
+    kv::Reply received = kv::decode_reply(in);
+    EXPECT_TRUE(in.ok() && in.at_end());
+    return received;
+}
+
+TEST(ErrorKinds, ARewordedErrorKeepsItsKindBetweenNodes) {
+    const kv::Reply full = kv::Reply::error(Text{"TRYAGAIN no room is left", DiskFull});
+    EXPECT_TRUE(is(forwarded(full), DiskFull));
+    EXPECT_TRUE(is(forwarded(kv::Reply::array(full)).items.at(0), DiskFull));
+    EXPECT_EQ(classify(forwarded(full), {Overloaded}), TryAgain);
+    EXPECT_TRUE(is(kv::Reply::error(Text{"ERR too many", TooManyTopics}), OverLimit));
+}
+
+TEST(ErrorKinds, AQuotedNameDoesNotForgeAKind) {
+    const Text error{"ERR the name 'upgrade finalize' is taken", Plain};
+    EXPECT_EQ(classify(forwarded(kv::Reply::error(error)), {NotFinalized}), Err);
+    EXPECT_EQ(classify(kv::internal_error("upgrade finalize"), {NotFinalized, Internal}), Internal);
+}
+
+TEST(ErrorKinds, AStoredErrorGetsTheSameKindFromItsPhrase) {
+    for (const Text error :
+         {execute::kTryAgain, execute::kBusy, execute::kBusyMemory, execute::kBusyLeader,
+          execute::kDiskFull, execute::kMoved, execute::kMovedForGood, kv::kLeavesGroup,
+          kv::kMayNotLeaveYet, kv::kNotReleased}) {
+        wire::Writer out;
+        kv::encode(out, kv::Reply::error(error));
+        wire::Reader in(out.take());
+        const kv::Reply stored = kv::decode_reply(in);
+        EXPECT_EQ(stored.error_kind, None);
+        EXPECT_EQ(stored, kv::Reply::error(error));
+        EXPECT_TRUE(is(stored, error.kind)) << error;
+    }
+}
+
+TEST(ErrorKinds, TheNumbersOfSpecificKindsAreFixed) {
+    EXPECT_EQ(static_cast<int>(DiskFull), 129);
+    EXPECT_EQ(static_cast<int>(QuotedCoordination), 155);
+}
+
+TEST(ErrorKinds, AFrameCannotNameAGeneralKind) {
+    wire::Reader in(Bytes::literal("\x15\x02\x07UNKNOWN"));
+    kv::decode_reply(in);
+    EXPECT_FALSE(in.ok());
+}
+
 TEST(ErrorKinds, ClientsRepeatNoCommandAfterABareCodeWord) {
     EXPECT_TRUE(is_repeated_by_clients(execute::kTryAgain));
     EXPECT_FALSE(is_repeated_by_clients("TRYAGAIN"));

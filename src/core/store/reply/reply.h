@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "wire/errors/kind.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -34,14 +35,25 @@ struct Reply {
         BigNumber = 14,  // stored in `text`
         Verbatim = 15,   // the text begins with kVerbatimFormatBytes that name its format
         Named = 20,      // alternating names and values: a map in RESP3, nested arrays in RESP2
+        // The encoding uses 21 for an Error that names its kind.
     };
     Kind kind = Kind::Nil;
+    // The specific kind of an Error, or None if its text decides. Read it with errors::classify.
+    errors::Kind error_kind = errors::None;
     int64_t integer = 0;
     // The text of an Error begins with its code word, without the '-' of RESP.
     Bytes text;
     std::vector<Reply> items;
 
-    bool operator==(const Reply&) const = default;
+    Reply() = default;
+    Reply(Kind shape, int64_t value, Bytes content, std::vector<Reply> parts)
+        : kind(shape), integer(value), text(std::move(content)), items(std::move(parts)) {}
+
+    // Ignores `error_kind`, so that a reply equals its stored copy.
+    bool operator==(const Reply& other) const {
+        return kind == other.kind && integer == other.integer && text == other.text &&
+               items == other.items;
+    }
     // Returns the size that counts against the reply limits: the text plus 16 bytes per item. This
     // size is never less than the encoded size.
     size_t content_bytes() const { return 16 + text.size() + (items.empty() ? 0 : item_bytes()); }
@@ -68,10 +80,22 @@ struct Reply {
     static Reply error(std::string_view literal) {
         return {Kind::Error, 0, Bytes::literal(literal), {}};
     }
+    static Reply error(errors::Text constant) {
+        return error(Bytes::literal(constant), constant.kind);
+    }
+    static Reply error(Bytes message, errors::Kind specific) {
+        Reply reply{Kind::Error, 0, std::move(message), {}};
+        reply.error_kind = specific;
+        return reply;
+    }
 };
+static_assert(sizeof(Reply) == 2 * sizeof(int64_t) + sizeof(Bytes) + sizeof(std::vector<Reply>));
 
 // Replies travel in frames and in log entries (docs/internals/formats/rpc.md).
+// This form omits the kinds of errors, so every version reads it and stores the same bytes.
 void encode(wire::Writer& out, const Reply& reply);
+// Requires: the cluster has Level::Histories, and the receiver does not store these bytes.
+void encode_with_kinds(wire::Writer& out, const Reply& reply);
 // Malformed bytes put the reader into its failed state.
 Reply decode_reply(wire::Reader& in);
 

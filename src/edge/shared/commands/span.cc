@@ -144,9 +144,9 @@ bool SpanProgress::take(kv::Reply reply, const execute::Listing* listing, uint64
     if (reply.kind == kv::Reply::Kind::Error) {
         // The error is about one keyspace, but others have already been emptied.
         if (command.op == kv::Op::Flush && answered)
-            reply.text = Bytes::copy("UNKNOWN " + std::to_string(answered) + " of " +
-                                     std::to_string(answered + 1 + behind.size()) +
-                                     " keyspaces were emptied, then: " + reply.text.str());
+            reply = error_of("UNKNOWN " + std::to_string(answered) + " of " +
+                             std::to_string(answered + 1 + behind.size()) +
+                             " keyspaces were emptied, then: " + reply.text.str());
         found = std::move(reply);
         return true;
     }

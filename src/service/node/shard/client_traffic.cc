@@ -170,11 +170,12 @@ void CommandTraffic::flush() {
         hand_to_router();
         for (const auto& [key, answers] : std::exchange(answers_out_, {})) {
             const auto& [link, group] = key;
+            const kv::Level level = catalogue_.known()->level;
             for (size_t i = 0; i < answers.size();) {
                 rpc::LinkedFrame b((answers.size() - i) * 24);
                 b.body().varint(group.value);
                 for (; i < answers.size() && b.body_bytes() < rpc::kBodyBytesGoal; ++i)
-                    replica::write_answered(b.body(), answers[i]);
+                    replica::write_answered(b.body(), answers[i], level);
                 context_.endpoint.reply(
                     rpc::LinkId(link), rpc::FrameType::ForwardReply,
                     b.finish(context_.endpoint.header(rpc::FrameType::ForwardReply)));

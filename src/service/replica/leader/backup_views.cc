@@ -241,8 +241,9 @@ port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, int64_
     } else {
         if (next->error().code != Errc::InvalidArgument && !group_.stopped())
             group_.note_damage("the engine cannot read its keys", next->error());
-        reply.kind = kv::Reply::Kind::Error;
-        reply.text = Bytes::copy("ERR the leader cannot read its copy: " + next->error().context);
+        reply = kv::Reply::error(
+            Bytes::copy("ERR the leader cannot read its copy: " + next->error().context),
+            errors::None);
     }
     answer(origin, std::move(reply));
 }
