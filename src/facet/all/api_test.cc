@@ -10,6 +10,8 @@
 #include "facet/file_commands/requests.h"
 #include "facet/flow/api.h"
 #include "facet/flow/requests.h"
+#include "facet/lock/api.h"
+#include "facet/lock/requests.h"
 #include "facet/names/api.h"
 #include "facet/names/requests.h"
 #include "facet/queue/api.h"
@@ -29,10 +31,8 @@ void expect_fits(grammar::Table table, const resp::Request& request) {
     const resp::CommandSpec* spec = resp::find_command(request[0].view());
     ASSERT_NE(spec, nullptr);
     const grammar::Command& command = grammar::find(table, spec->id);
-    std::vector<std::string> expected{upper_case(spec->name)}, words;
-    words.reserve(request.size());
-    for (const Bytes& word : request)
-        words.push_back(word.str());
+    std::vector<std::string> expected{upper_case(spec->name)};
+    const std::vector<std::string> words = resp::strings_of(request);
     expected.insert(expected.end(), command.fixed.size(), kAny);
     while (expected.size() < words.size()) {
         const std::string_view keyword = words[expected.size()];
@@ -51,7 +51,8 @@ void expect_fits(grammar::Table table, const resp::Request& request) {
 
 TEST(TypedRequests, FitTheTableOfTheQueues) {
     const grammar::Table table = queue::command_table();
-    expect_fits(table, QueuePut{kAny, kAny, kAny, kAny, kAny});
+    expect_fits(table, QueuePut{kAny, kAny, kAny, kAny, kAny, kAny, kAny, kAny});
+    expect_fits(table, QueueImport{kAny, kAny});
     expect_fits(table, QueueTake{kAny, kAny, kAny, kAny, true});
     expect_fits(table, QueueAck{kAny, kAny});
     expect_fits(table, QueueNack{kAny, kAny, kAny, true, true});
@@ -79,14 +80,32 @@ TEST(TypedRequests, FitTheTableOfTheQueues) {
 }
 
 TEST(TypedRequests, FitTheTablesOfTopicsAndFiles) {
+    const Pairs pairs{{kAny, kAny}};
     const grammar::Table topics = topic_commands::command_table();
     expect_fits(topics, TopicAppend{kAny, kAny, kAny});
+    expect_fits(topics, TopicRead{kAny, kAny, kAny, kAny});
+    expect_fits(topics, TopicCommit{kAny, kAny, kAny, kAny, kAny});
+    expect_fits(topics, TopicImport{kAny, kAny, kAny});
+    expect_fits(topics, TopicCreate{kAny, kAny, pairs});
+    expect_fits(topics, TopicAlter{kAny, kAny, pairs});
+    expect_fits(topics, TopicInfo{kAny});
+    expect_fits(topics, TopicGroups{kAny, kAny});
     expect_fits(topics, TopicDelete{kAny});
     expect_fits(topics, TopicList{kAny});
     const grammar::Table files = file_commands::command_table();
     expect_fits(files, FileGet{kAny, kAny});
     expect_fits(files, FileDelete{kAny, true, kAny});
-    expect_fits(files, FileVersions{kAny, true});
+    expect_fits(files, FilePut{kAny, kAny, kAny, true, pairs});
+    expect_fits(files, FileInfo{kAny, kAny});
+    expect_fits(files, FileCopy{kAny, kAny, kAny});
+    expect_fits(files, FileBypass{kAny, kAny});
+    expect_fits(files, FileVersions{kAny, kAny, kAny, kAny, true});
+    expect_fits(files, FileBegin{kAny, pairs});
+    expect_fits(files, FilePart{kAny, kAny, kAny, kAny});
+    expect_fits(files, FileComplete{kAny, kAny, kAny, kAny, true});
+    expect_fits(files, FileAbort{kAny, kAny});
+    expect_fits(files, FileNotify{kAny, kAny});
+    expect_fits(files, FileVersioning{kAny, kAny});
     expect_fits(files, FileUploads{kAny});
     expect_fits(files, FileParts{kAny, kAny});
     expect_fits(files, FileCreate{kAny});
@@ -99,10 +118,25 @@ TEST(TypedRequests, FitTheTablesOfServicesAndFlows) {
     const Pairs pairs{{kAny, kAny}};
     expect_fits(names::command_table(), ServiceRegister{kAny, kAny, kAny, kAny, kAny, pairs});
     expect_fits(names::command_table(), ServiceDeregister{kAny, kAny});
+    expect_fits(names::command_table(), ServiceRenew{kAny, kAny});
+    expect_fits(names::command_table(), ServiceList{kAny});
+    expect_fits(names::command_table(), ServiceFind{kAny, kAny, kAny, true});
+    expect_fits(names::command_table(), ServiceWatch{true, kAny, kAny});
+    expect_fits(route::command_table(), ProxySet{kAny, kAny, kAny});
+    expect_fits(route::command_table(), ProxyDelete{kAny, kAny});
+    expect_fits(route::command_table(), ProxyList{kAny, kAny, kAny});
     const ServiceCall call{kAny, kAny, kAny, kAny, pairs, kAny};
     expect_fits(route::command_table(), call);
     expect_fits(route::command_table(), DeliveryCall{call});
     expect_fits(flow::command_table(), FlowCall{kAny, kAny, kAny, kAny, pairs, kAny, kAny});
+}
+
+TEST(TypedRequests, FitTheTableOfTheLocks) {
+    expect_fits(lock::command_table(), LeaseGrant{kAny, kAny});
+    expect_fits(lock::command_table(), LeaseRenew{kAny});
+    expect_fits(lock::command_table(), LeaseRevoke{kAny});
+    expect_fits(lock::command_table(), LockList{kAny, kAny, kAny});
+    expect_fits(lock::command_table(), LockAcquire{kAny, kAny, kAny, true, kAny, kAny, true});
 }
 
 }  // namespace asterias::api::api_test

@@ -12,10 +12,30 @@
 
 namespace asterias::api {
 
+struct FilePut {
+    Word path, content;
+    Option etag{};
+    bool nx = false;
+    Pairs header{};
+    REQUEST_FIELDS(FilePut, path, content, etag, nx, header)
+};
+
 struct FileGet {
     Word path;
     Option length{};
     REQUEST_FIELDS(FileGet, path, length)
+};
+
+struct FileInfo {
+    Word path;
+    Option version_id{};
+    REQUEST_FIELDS(FileInfo, path, version_id)
+};
+
+struct FileCopy {
+    Word path, target;
+    Option version_id{};
+    REQUEST_FIELDS(FileCopy, path, target, version_id)
 };
 
 struct FileDelete {
@@ -25,11 +45,40 @@ struct FileDelete {
     REQUEST_FIELDS(FileDelete, path, is_prefix, version_id)
 };
 
+struct FileBypass {
+    Word path, version_id;
+    REQUEST_FIELDS(FileBypass, path, version_id)
+};
+
 // The reply is a FileVersionPage.
 struct FileVersions {
     Word prefix;
+    Option after{}, version_id{}, count{};
     bool is_recursive = false;
-    REQUEST_FIELDS(FileVersions, prefix, is_recursive)
+    REQUEST_FIELDS(FileVersions, prefix, after, version_id, count, is_recursive)
+};
+
+struct FileBegin {
+    Word path;
+    Pairs header{};
+    REQUEST_FIELDS(FileBegin, path, header)
+};
+
+struct FilePart {
+    Word path, upload, number, content;
+    REQUEST_FIELDS(FilePart, path, upload, number, content)
+};
+
+struct FileComplete {
+    Word path, upload, tags;
+    Option etag{};
+    bool nx = false;
+    REQUEST_FIELDS(FileComplete, path, upload, tags, etag, nx)
+};
+
+struct FileAbort {
+    Word path, upload;
+    REQUEST_FIELDS(FileAbort, path, upload)
 };
 
 // The reply is a list of UploadRow.
@@ -64,6 +113,17 @@ struct FilePolicy {
     Word bucket;
     Option set{};
     REQUEST_FIELDS(FilePolicy, bucket, set)
+};
+
+struct FileNotify {
+    Word prefix;
+    Option queue{};
+    REQUEST_FIELDS(FileNotify, prefix, queue)
+};
+
+struct FileVersioning {
+    Word bucket, state;
+    REQUEST_FIELDS(FileVersioning, bucket, state)
 };
 
 // The reply of a command that has written a file.

@@ -1,4 +1,4 @@
-// facet/lock/api.h: the replies of the lock commands, for the code that reads them.
+// facet/lock/api.h: the lock commands and their replies, for the code that calls them.
 // Threading: plain data.
 #pragma once
 
@@ -6,8 +6,40 @@
 #include <vector>
 
 #include "core/store/reply/typed.h"
+#include "proto/resp/typed_request.h"
 
 namespace asterias::api {
+
+struct LeaseGrant {
+    Word ttl;
+    Option label{};
+    REQUEST_FIELDS(LeaseGrant, ttl, label)
+};
+
+struct LeaseRenew {
+    Word lease;
+    REQUEST_FIELDS(LeaseRenew, lease)
+};
+
+struct LeaseRevoke {
+    Word lease;
+    REQUEST_FIELDS(LeaseRevoke, lease)
+};
+
+struct LockAcquire {
+    Word lock, lease;
+    Option value{};
+    bool is_shared = false;
+    Option limit{}, wait{};
+    bool stay = false;
+    REQUEST_FIELDS(LockAcquire, lock, lease, value, is_shared, limit, wait, stay)
+};
+
+// The reply is a list of LockRow.
+struct LockList {
+    Option prefix{}, after{}, count{};
+    REQUEST_FIELDS(LockList, prefix, after, count)
+};
 
 // A holder or a waiter. It has no lease ID, because a lease ID is its owner's secret.
 struct LockClaim {

@@ -24,6 +24,28 @@ struct ServiceDeregister {
     REQUEST_FIELDS(ServiceDeregister, service, id)
 };
 
+struct ServiceRenew {
+    Word service, id;
+    REQUEST_FIELDS(ServiceRenew, service, id)
+};
+
+struct ServiceList {
+    Option after{};
+    REQUEST_FIELDS(ServiceList, after)
+};
+
+struct ServiceFind {
+    Option under{}, id{}, after{};
+    bool all = false;
+    REQUEST_FIELDS(ServiceFind, under, id, after, all)
+};
+
+struct ServiceWatch {
+    bool all = false;
+    Option wait{}, cursor{};
+    REQUEST_FIELDS(ServiceWatch, all, wait, cursor)
+};
+
 struct InstanceCheck {
     std::string kind{};  // "tcp" or "http"
     std::optional<std::string> path{};

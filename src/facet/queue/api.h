@@ -12,8 +12,14 @@ namespace asterias::api {
 
 struct QueuePut {
     Word queue, body;
-    Option dedup{}, headers{}, content_type{};
-    REQUEST_FIELDS(QueuePut, queue, body, dedup, headers, content_type)
+    Option dedup{}, headers{}, content_type{}, delay{}, priority{}, properties{};
+    REQUEST_FIELDS(QueuePut, queue, body, dedup, headers, content_type, delay, priority, properties)
+};
+
+// The caller appends the words of the messages, which saves a copy of their bodies.
+struct QueueImport {
+    Word queue, count;
+    REQUEST_FIELDS(QueueImport, queue, count)
 };
 
 // The reply is a list of QueueMessage.

@@ -18,6 +18,48 @@ struct TopicAppend {
     REQUEST_FIELDS(TopicAppend, topic, value, key)
 };
 
+struct TopicRead {
+    Word topic;
+    Option partition{}, from{}, count{};
+    REQUEST_FIELDS(TopicRead, topic, partition, from, count)
+};
+
+struct TopicCommit {
+    Word topic, group, cursor;
+    Option if_{}, metadata{};  // NOLINT(readability-identifier-naming): `if` is a keyword
+    REQUEST_FIELDS(TopicCommit, topic, group, cursor, if_, metadata)
+};
+
+struct TopicImport {
+    Word topic, origin, partition;
+    REQUEST_FIELDS(TopicImport, topic, origin, partition)
+};
+
+struct TopicCreate {
+    Word topic;
+    Option partitions{};
+    Pairs set{};
+    REQUEST_FIELDS(TopicCreate, topic, partitions, set)
+};
+
+struct TopicAlter {
+    Word topic;
+    Option partitions{};
+    Pairs set{};
+    REQUEST_FIELDS(TopicAlter, topic, partitions, set)
+};
+
+struct TopicInfo {
+    Word topic;
+    REQUEST_FIELDS(TopicInfo, topic)
+};
+
+struct TopicGroups {
+    Word topic;
+    Option group{};
+    REQUEST_FIELDS(TopicGroups, topic, group)
+};
+
 struct TopicDelete {
     Word topic;
     REQUEST_FIELDS(TopicDelete, topic)

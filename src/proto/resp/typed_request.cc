@@ -5,6 +5,12 @@
 #include "base/ascii.h"
 #include "base/check.h"
 
+namespace asterias::api {
+
+Option unless_empty(std::string_view text) { return text.empty() ? Option() : Option(text); }
+
+}  // namespace asterias::api
+
 namespace asterias::resp {
 namespace {
 
@@ -57,6 +63,14 @@ Request page_request(const Request& list, size_t count, const api::Option& after
     request.push_back(Bytes::literal("AFTER"));
     request.push_back(after->bytes);
     return request;
+}
+
+std::vector<std::string> strings_of(const Request& request) {
+    std::vector<std::string> words;
+    words.reserve(request.size());
+    for (const Bytes& word : request)
+        words.push_back(word.str());
+    return words;
 }
 
 }  // namespace asterias::resp

@@ -7,6 +7,7 @@
 //      bool          a keyword, if it is true
 // 2. A keyword is the member's name in capitals, without underscores and without a leading `is_`.
 //    So `content_type` gives CONTENTTYPE, and `is_dead` gives DEAD.
+// 3. For the connection of a client, the struct also converts to a vector of strings.
 // Threading: pure functions.
 #pragma once
 
@@ -30,7 +31,8 @@
     operator resp::Request() const {                                                      \
         static constexpr auto kKeywords = resp::keywords_for(#__VA_ARGS__);               \
         return resp::write_request(resp::CommandId::id, kKeywords.data(), {__VA_ARGS__}); \
-    }
+    }                                                                                     \
+    operator std::vector<std::string>() const { return resp::strings_of(*this); }
 
 namespace asterias::api {
 
@@ -48,6 +50,8 @@ struct Word {
 using Words = std::vector<Word>;
 using Option = std::optional<Word>;
 using Pairs = std::vector<std::pair<Word, Word>>;
+
+Option unless_empty(std::string_view text);
 
 }  // namespace asterias::api
 
@@ -88,6 +92,8 @@ Request write_request(CommandId id, std::string_view keywords,
 
 // Returns the request for one page of a list, which adds the options COUNT and AFTER.
 Request page_request(const Request& list, size_t count, const api::Option& after);
+
+std::vector<std::string> strings_of(const Request& request);
 
 // Returns the words after the name, which are the values of a facet's call.
 inline std::vector<Bytes> values_of(const Request& request) {
