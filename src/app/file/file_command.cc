@@ -59,7 +59,7 @@ Result<> list_buckets(FileClient& client, const FileOptions& options) {
         {"bucket", "files", "size", "arrivals", "versioning"}};
     json::Array objects;
     const auto ask = [&client](const auto& words) { return client.link().ask(words); };
-    const resp::Value listed = TRY(all_pages({"FILE.BUCKETS"}, "name", 0, ask));
+    const resp::Value listed = TRY(all_pages(api::FileBuckets{}, "name", 0, ask));
     const auto all = kv::rows_from_reply<api::BucketRow>(listed);
     for (const api::BucketRow& bucket : all) {
         std::string rules;
@@ -128,7 +128,7 @@ Result<uint64_t> abort_uploads(FileClient& client, const FileOptions& options,
         if (!recursive && upload.path != path) continue;
         ++count;
         if (options.dry_run) continue;
-        const auto aborted = client.ask({"FILE.ABORT", upload.path, upload.id});
+        const auto aborted = client.ask(api::FileAbort{upload.path, upload.id});
         if (!aborted && aborted.error().code != Errc::NotFound)
             return std::unexpected(aborted.error());
     }
@@ -218,9 +218,8 @@ Result<> set_arrivals(FileClient& client, const FileOptions& options) {
     if (options.off != options.queue.empty())
         return fail(Errc::InvalidArgument, "give either --queue NAME or --off");
     const std::string prefix = stored_path(options.paths[0]);
-    RespClient::Command command{"FILE.NOTIFY", prefix};
-    if (!options.off) command.insert(command.end(), {"QUEUE", options.queue});
-    const int64_t earlier = TRY(client.ask(std::move(command))).integer;
+    const api::FileNotify command{prefix, api::unless_empty(options.queue)};
+    const int64_t earlier = TRY(client.ask(command)).integer;
     if (options.off && earlier == 0 && !client.link().was_repeated())
         return fail(Errc::NotFound, "no rule has the prefix " + shown(prefix) +
                                         "; asterias file ls shows the rules");
@@ -241,7 +240,7 @@ Result<> change_bucket(FileClient& client, const FileOptions& options) {
             is_new ? "Created the bucket " + bucket : "The bucket " + bucket + " exists already");
         return {};
     }
-    const auto dropped = client.link().ask({"FILE.DROP", bucket});
+    const auto dropped = client.link().ask(api::FileDrop{bucket});
     if (!dropped && dropped.error().code != Errc::NotFound) return std::unexpected(dropped.error());
     if (!dropped && !client.link().was_repeated())
         return fail(Errc::NotFound, "there is no bucket " + shown(bucket));
@@ -254,7 +253,7 @@ constexpr std::string_view kPolicyVersion = "2012-10-17";
 
 // Returns an empty text if the bucket has no policy.
 Result<std::string> read_policy(FileClient& client, const std::string& bucket) {
-    return TRY(client.ask({"FILE.POLICY", bucket})).text.str();
+    return TRY(client.ask(api::FilePolicy{bucket})).text.str();
 }
 
 json::Object public_statement(const std::string& bucket, std::string_view prefix) {
@@ -330,7 +329,8 @@ Result<> set_public(FileClient& client, const FileOptions& options) {
                                         "; asterias file policy shows the bucket's policy");
     if (!options.off) statements.add(own);
     const auto policy = json::Object().add("Version", kPolicyVersion).add("Statement", statements);
-    TRY(client.ask({"FILE.POLICY", bucket, "SET", statements.empty() ? "" : policy.text()}));
+    TRY(client.ask(
+        api::FilePolicy{.bucket = bucket, .set = statements.empty() ? "" : policy.text()}));
     report_change(options, bytes_field("prefix", path).add("public", !options.off),
                   options.off ? "Removed " + shown(path) + " from the public prefixes"
                               : "Everyone can read the files under " + shown(path));
@@ -339,7 +339,7 @@ Result<> set_public(FileClient& client, const FileOptions& options) {
 
 Result<> show_policy(FileClient& client, const FileOptions& options) {
     const std::string bucket = stored_path(options.paths[0]);
-    if (options.off) TRY(client.ask({"FILE.POLICY", bucket, "SET", ""}));
+    if (options.off) TRY(client.ask(api::FilePolicy{.bucket = bucket, .set = ""}));
     const std::string text = TRY(read_policy(client, bucket));
     const std::string document = json::document_of(json::parse_or_null(text));
     if (options.json)

@@ -40,10 +40,11 @@ Result<> visit_versions(FileClient& client, const std::string& prefix, Reach rea
                         const VersionVisitor& visit) {
     std::string after, after_id;
     do {
-        RespClient::Command command{"FILE.VERSIONS", prefix, "AFTER", after};
-        if (!after_id.empty()) command.insert(command.end(), {"VERSIONID", after_id});
-        if (reach != Reach::Folder) command.emplace_back("RECURSIVE");
-        const resp::Value reply = TRY(client.ask(std::move(command)));
+        const api::FileVersions command{.prefix = prefix,
+                                        .after = after,
+                                        .version_id = api::unless_empty(after_id),
+                                        .is_recursive = reach != Reach::Folder};
+        const resp::Value reply = TRY(client.ask(command));
         const auto page = kv::from_reply<api::FileVersionPage>(reply);
         const auto& folders = page.folders;
         auto folder = folders.begin();
@@ -109,8 +110,8 @@ void print_version(const ListedVersion& version) {
 Result<bool> destroy_version(FileClient& client, const FileOptions& options,
                              const std::string& path, const std::string& id) {
     const resp::Value reply =
-        TRY(options.bypasses ? client.ask({"FILE.BYPASS", path, id})
-                             : client.ask({"FILE.DELETE", path, "VERSIONID", id}));
+        TRY(options.bypasses ? client.ask(api::FileBypass{path, id})
+                             : client.ask(api::FileDelete{.path = path, .version_id = id}));
     return reply.integer != 0 || client.link().was_repeated();
 }
 
@@ -152,9 +153,8 @@ public:
         return {};
     }
     Result<> bring_back(const FileInfo& file) {
-        TRY(dry_run_
-                ? client_.ask({"FILE.INFO", file.path, "VERSIONID", file.version_id})
-                : client_.ask({"FILE.COPY", file.path, file.path, "VERSIONID", file.version_id}));
+        TRY(dry_run_ ? client_.ask(api::FileInfo{file.path, file.version_id})
+                     : client_.ask(api::FileCopy{file.path, file.path, file.version_id}));
         ++restored;
         return {};
     }
@@ -174,7 +174,7 @@ private:
 
 Result<> set_versioning(FileClient& client, const FileOptions& options) {
     const std::string bucket = stored_path(options.paths[0]);
-    TRY(client.ask({"FILE.VERSIONING", bucket, options.versioning}));
+    TRY(client.ask(api::FileVersioning{bucket, options.versioning}));
     report_change(options, bytes_field("name", bucket).add("versioning", options.versioning),
                   "Versioning of the bucket " + bucket + " is " + options.versioning);
     return {};
@@ -247,7 +247,7 @@ Result<> restore_files(FileClient& client, const FileOptions& options) {
         return fail(Errc::InvalidArgument, "--version-id works without --at and --recursive");
     std::optional<int64_t> at_ms;
     if (!options.at.empty()) at_ms = TRY(restore_time_in(options.at));
-    const resp::Value first = TRY(client.ask({"FILE.VERSIONS", path, "COUNT", "1"}));
+    const resp::Value first = TRY(client.ask(api::FileVersions{.prefix = path, .count = 1}));
     if (kv::from_reply<api::FileVersionPage>(first).versioning != "enabled")
         return fail(Errc::Conflict,
                     "versioning is not enabled for this bucket, so a restore could destroy the "

@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/errors service/lock client client/console app/admin app/cli)
+module(COLD DEPS base wire/errors facet/lock service/lock client client/console app/admin app/cli)

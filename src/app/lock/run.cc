@@ -16,6 +16,7 @@
 #include "client/console/text.h"
 #include "client/login.h"
 #include "client/options.h"
+#include "facet/lock/api.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::app {
@@ -77,7 +78,7 @@ private:
             if (left() > ttl_ / 4 * 3) continue;
             const Duration sent_at = uptime();
             const auto answer =
-                link.ask({"LEASE.RENEW", id}, std::min<Duration>(ttl_ / 4, seconds(2)));
+                link.ask(api::LeaseRenew{id}, std::min<Duration>(ttl_ / 4, seconds(2)));
             if (answer && answer->is_error()) is_over_ = true;
             if (answer && !answer->is_error()) until_ = sent_at + ttl_;
             if (!answer) std::this_thread::sleep_for(kHoldRetry);
@@ -123,7 +124,7 @@ private:
     // Retries, because the connection was idle while the program ran and its node may be down.
     void release() {
         const Duration end = uptime() + kReleaseTimeout;
-        while (lease_ && !link_.ask({"LEASE.REVOKE", lease_->id}, seconds(2))) {
+        while (lease_ && !link_.ask(api::LeaseRevoke{lease_->id}, seconds(2))) {
             if (lease_->left() <= Duration() || link_.is_refused()) break;
             if (uptime() >= end) {
                 report("unreleased", "no leader answers, so the lock is free only after --ttl");
@@ -135,22 +136,18 @@ private:
     }
 
     RespClient::Command request(Duration wait) const {
-        RespClient::Command words{"LOCK.ACQUIRE", options_.name, lease_->id};
-        if (options_.elects)
-            words.insert(words.end(),
-                         {"VALUE", options_.value.empty() ? own_label() : options_.value});
-        if (options_.shared) words.emplace_back("SHARED");
-        if (options_.limit) words.insert(words.end(), {"LIMIT", std::to_string(options_.limit)});
-        if (wait >= milliseconds(1))
-            words.insert(words.end(), {"WAIT", std::to_string(wait / milliseconds(1)), "STAY"});
-        return words;
+        api::LockAcquire command{
+            .lock = options_.name, .lease = lease_->id, .is_shared = options_.shared};
+        if (options_.elects) command.value = options_.value.empty() ? own_label() : options_.value;
+        if (options_.limit) command.limit = options_.limit;
+        command.stay = wait >= milliseconds(1);
+        if (command.stay) command.wait = wait;
+        return command;
     }
 
     std::optional<resp::Value> grant() {
         const Duration asked_at = uptime();
-        auto answer =
-            link_.ask({"LEASE.GRANT", std::to_string(ttl_ / milliseconds(1)), "LABEL", own_label()},
-                      seconds(10));
+        auto answer = link_.ask(api::LeaseGrant{ttl_, own_label()}, seconds(10));
         if (answer && !answer->is_error())
             lease_.emplace(doors_, answer->text.str(), ttl_, asked_at);
         return answer;

@@ -11,6 +11,7 @@
 #include "client/console/text_file.h"
 #include "edge/shared/limits.def"
 #include "facet/names/api.h"
+#include "facet/route/api.h"
 #include "facet/route/requests.h"
 #include "facet/route/rules.h"
 #include "proto/http/request.h"
@@ -141,11 +142,11 @@ std::string noun_of(const RuleKey& key) {
 }
 
 RespClient::Command set_words(const RuleKey& key, const json::Value& rule) {
-    return {"PROXY.SET", std::string(word_of(key.first)), key.second, json::document_of(rule)};
+    return api::ProxySet{word_of(key.first), key.second, json::document_of(rule)};
 }
 
 RespClient::Command delete_words(const RuleKey& key) {
-    return {"PROXY.DELETE", std::string(word_of(key.first)), key.second};
+    return api::ProxyDelete{word_of(key.first), key.second};
 }
 
 // Each method returns an exit code, as its value or its error, after printing any failure.
@@ -193,8 +194,7 @@ private:
         RuleSet rules;
         for (const Kind kind : kinds)
             for (std::string after;;) {
-                const resp::Value page =
-                    TRY(ask({"PROXY.LIST", std::string(word_of(kind)), "AFTER", after}));
+                const resp::Value page = TRY(ask(api::ProxyList{word_of(kind), after}));
                 if (page.items.empty()) break;
                 for (const resp::Value& one : page.items)
                     rules[{kind, after = one.items.at(0).text.str()}] =
@@ -207,8 +207,8 @@ private:
     Or<std::optional<json::Value>> find() {
         std::string before = key_.second;
         --before.back();
-        const resp::Value page = TRY(ask(
-            {"PROXY.LIST", std::string(word_of(key_.first)), "AFTER", before + '~', "COUNT", "1"}));
+        const resp::Value page = TRY(
+            ask(api::ProxyList{.kind = word_of(key_.first), .after = before + '~', .count = 1}));
         if (page.items.empty() || page.items[0].items.at(0).text.view() != key_.second)
             return std::nullopt;
         return json::parse_or_null(page.items[0].items.at(1).text.view());
@@ -272,7 +272,7 @@ private:
     }
 
     Or<> drain() {
-        const resp::Value found = TRY(ask({"SERVICE.FIND", "ID", key_.second, "ALL"}));
+        const resp::Value found = TRY(ask(api::ServiceFind{.id = key_.second, .all = true}));
         if (kv::from_reply<api::InstancePage<>>(found).instances.empty())
             return caller_.fail(kCheckFailed, "there is no instance with the ID " + key_.second +
                                                   "; asterias service find NAME shows the IDs");

@@ -17,6 +17,7 @@
 #include "client/reply_map.h"
 #include "facet/names/api.h"
 #include "facet/names/requests.h"
+#include "facet/route/api.h"
 #include "wire/admin/status.h"
 #include "wire/json/document.h"
 
@@ -251,8 +252,7 @@ Result<json::Value> stats_at(const port::Address& address, const Access& access,
                              const std::string& name) {
     RespClient client = TRY(RespClient::connect(address, kStatsTime, access));
     const resp::Value answer =
-        TRY(client.call(name.empty() ? RespClient::Command{"PROXY.STATS"}
-                                     : RespClient::Command{"PROXY.STATS", name}));
+        TRY(client.call(api::ProxyStats{name.empty() ? api::Words() : api::Words{name}}));
     if (answer.is_error())
         return fail(exit_code_of(answer) == kRefused ? Errc::Conflict : Errc::Unavailable,
                     answer.text.str());

@@ -15,6 +15,7 @@
 #include "app/names/program_server.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "facet/names/api.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::app {
@@ -94,7 +95,7 @@ private:
 
     bool renew() {
         const Duration within = std::clamp<Duration>(ttl_ / 4, milliseconds(500), seconds(2));
-        auto answer = link_.ask({"SERVICE.RENEW", words_[1], words_[2]}, within);
+        auto answer = link_.ask(api::ServiceRenew{words_[1], words_[2]}, within);
         const bool was_lost = answer && answer->is_error();
         if (was_lost) answer = link_.ask(words_, within);
         const bool is_kept = answer && !answer->is_error();
@@ -112,7 +113,7 @@ private:
         const Duration end = uptime() + std::min(ttl_, kDeregisterTimeout);
         for (; uptime() < end; std::this_thread::sleep_for(kRegisterRetry))
             if (const auto answer =
-                    link_.ask({"SERVICE.DEREGISTER", words_[1], words_[2]}, seconds(2));
+                    link_.ask(api::ServiceDeregister{words_[1], words_[2]}, seconds(2));
                 answer && !answer->is_error())
                 return report("deregistered",
                               "the instance is removed; finishing the requests that run");

@@ -242,7 +242,7 @@ private:
 
     // Moves only as many messages as were ready at first, so it ends even if they fail again.
     int retry() {
-        const Replied info = ask({"queue.info", name()}, Effect::Reads);
+        const Replied info = ask(api::QueueInfo{name()}, Effect::Reads);
         if (!info) return info.error();
         const auto details = kv::from_reply<api::QueueDetails>(*info);
         const uint64_t wanted = std::min(details.ready, number("--count", UINT64_MAX));

@@ -11,6 +11,7 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/reply_map.h"
+#include "facet/topic_commands/api.h"
 #include "facet/topic_commands/requests.h"
 
 namespace asterias::app {
@@ -253,9 +254,8 @@ int describe_topic(TopicSession& session) {
     std::vector<std::vector<std::string>> facts;
     for (const std::string field : {"name", "records", "bytes", "keyspace"})
         facts.push_back({field, topic_cell_of(info, field)});
-    const auto& settings = part_of(info, "settings").items;
-    for (size_t i = 0; i + 1 < settings.size(); i += 2)
-        facts.push_back({settings[i].text.str(), shown(settings[i + 1].text.view())});
+    for (const auto& [name, value] : kv::from_reply<api::TopicDetails>(info).settings.texts())
+        facts.push_back({name, shown(value)});
     std::puts(table_text(facts).c_str());
     print_rows(session, {"partition", "leader", "first", "stable", "end", "bytes"}, *logs);
     return kDone;

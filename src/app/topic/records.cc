@@ -146,7 +146,7 @@ Replied RecordReader::commit(const ReadPage& page) {
     const std::string cursor = page.cursor, committed = page.committed.value_or("");
     if (!session_.has("--group") || cursor == committed) return resp::Value();
     return session_.ask(
-        {"topic.commit", session_.text("name"), session_.text("--group"), cursor, "IF", committed},
+        api::TopicCommit{session_.text("name"), session_.text("--group"), cursor, committed},
         Effect::Changes);
 }
 

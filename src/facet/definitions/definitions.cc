@@ -6,6 +6,7 @@
 #include "core/users/rabbitmq.h"
 #include "core/users/rules.h"
 #include "facet/definitions/export.h"
+#include "facet/queue/api.h"
 #include "facet/queue/names.h"
 #include "facet/queue/requests.h"
 #include "wire/json/document.h"
@@ -153,7 +154,7 @@ public:
 
     void add_vhost(const std::string& name) {
         if (name != queue::kRootHost && vhosts_.insert(name).second)
-            add({"vhost", "", name, {"VHOST.CREATE", name}}, queue::Call::CreateHost);
+            add({"vhost", "", name, api::VhostCreate{name}}, queue::Call::CreateHost);
     }
 
     void add_vhost(const json::Value& given) {
@@ -179,7 +180,7 @@ public:
         if (is_quorum) quorum_vhosts_.insert(name);
         add({.kind = std::string(kMetadataKind),
              .name = name,
-             .command = {"VHOST.SETMETA", name, metadata.text()},
+             .command = api::VhostSetMeta{name, metadata.text()},
              .is_quorum = is_quorum},
             queue::Call::SetHostMeta);
     }
@@ -200,13 +201,12 @@ public:
                 definition.add(key, json::Raw{json::document_of(keys.items[i + 1])});
         }
         if (has_keys && definition.empty()) return;
-        entry.command = {"POLICY.SET", full_name(entry, entry.name), value.string("pattern"),
-                         definition.text()};
-        for (const auto& [member, option] :
-             {std::pair{"apply-to", "APPLYTO"}, {"priority", "PRIORITY"}})
-            if (const std::string text = value.string(member); !text.empty())
-                entry.command.insert(entry.command.end(), {option, text});
-        if (is_operator) entry.command.emplace_back("OPERATOR");
+        entry.command = api::PolicySet{.name = full_name(entry, entry.name),
+                                       .pattern = value.string("pattern"),
+                                       .definition = definition.text(),
+                                       .apply_to = api::unless_empty(value.string("apply-to")),
+                                       .priority = api::unless_empty(value.string("priority")),
+                                       .is_operator = is_operator};
         if (value.string("apply-to") == "streams") entry.reason = "streams are not supported";
         add(std::move(entry), queue::Call::SetPolicy);
     }
@@ -237,16 +237,19 @@ public:
             entry.name.starts_with("amq.rabbitmq."))
             return;
         const std::string type = given.string("type");
-        entry.command = {"EXCHANGE.CREATE", full_name(entry, entry.name), type};
-        if (given.boolean("internal")) entry.command.emplace_back("INTERNAL");
+        entry.command = api::ExchangeCreate{.exchange = full_name(entry, entry.name),
+                                            .type = type,
+                                            .arguments = arguments_of(given),
+                                            .is_transient = given.string("durable") == "false",
+                                            .auto_delete = given.boolean("auto_delete"),
+                                            .is_internal = given.boolean("internal")};
         if (!std::ranges::count(kExchangeTypes, type))
             entry.reason = "the type '" + type + "' is not supported";
-        declare(std::move(entry), given, queue::Call::CreateExchange);
+        declare(std::move(entry), queue::Call::CreateExchange);
     }
 
     void add_queue(const json::Value& given) {
         Entry entry = begin("queue", given);
-        entry.command = {"QUEUE.CREATE", full_name(entry, entry.name)};
         entry.queue = entry.name;
         entry.is_quorum = given.string("type") == "quorum";
         entry.is_auto_delete = given.boolean("auto_delete");
@@ -259,8 +262,12 @@ public:
         const std::string type = given.string("type");
         const bool differs =
             quorum_vhosts_.contains(entry.vhost) ? type == "classic" : entry.is_quorum;
-        declare(std::move(entry), differs ? with_queue_type(given, type) : given,
-                queue::Call::Create);
+        entry.command = api::QueueCreate{
+            .queue = full_name(entry, entry.name),
+            .arguments = arguments_of(differs ? with_queue_type(given, type) : given),
+            .is_transient = given.string("durable") == "false",
+            .auto_delete = given.boolean("auto_delete")};
+        declare(std::move(entry), queue::Call::Create);
     }
 
     void add_binding(const json::Value& given) {
@@ -270,10 +277,9 @@ public:
         const std::string kind = given.string("destination_type");
         if (source.empty() && key == target && !key.empty()) return;  // the default binding
         entry.name = source + " -> " + target + (key.empty() ? "" : " (" + key + ")");
-        entry.command = {"EXCHANGE.BIND", full_name(entry, source), full_name(entry, target), key};
+        entry.command = api::ExchangeBind{full_name(entry, source), full_name(entry, target), key,
+                                          arguments_of(given), kind == "exchange"};
         if (kind == "queue") entry.queue = target;
-        if (kind == "exchange") entry.command.emplace_back("EXCHANGE");
-        add_arguments(entry, given);
         for (const auto& [end, name] : {std::pair{kind, target}, {"exchange", source}})
             if (refused_.contains(end + " " + full_name(entry, name)) ||
                 (end == "exchange" && name.starts_with("amq.") &&
@@ -305,17 +311,13 @@ private:
     }
 
     // Some RabbitMQ versions write an empty table as an empty array.
-    static void add_arguments(Entry& entry, const json::Value& given) {
+    static std::string arguments_of(const json::Value& given) {
         const json::Value& arguments = given["arguments"];
         const bool is_empty = arguments.items.empty() && arguments.text.empty();
-        entry.command.emplace_back("ARGUMENTS");
-        entry.command.push_back(is_empty ? json::Object().text() : json::document_of(arguments));
+        return is_empty ? json::Object().text() : json::document_of(arguments);
     }
 
-    void declare(Entry entry, const json::Value& given, queue::Call call) {
-        add_arguments(entry, given);
-        if (given.string("durable") == "false") entry.command.emplace_back("TRANSIENT");
-        if (given.boolean("auto_delete")) entry.command.emplace_back("AUTODELETE");
+    void declare(Entry entry, queue::Call call) {
         const std::string thing = entry.kind + " " + entry.command[1];
         if (!add(std::move(entry), call)) refused_.insert(thing);
     }

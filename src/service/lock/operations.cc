@@ -14,10 +14,8 @@ constexpr size_t kStuckShown = 5;
 
 // The reply is nil if the keyspace does not exist.
 port::Task<Result<kv::Reply>> ask_locks(ClusterAccess& access, lock::Call call,
-                                        std::vector<std::string> words) {
-    kv::Command command = lock::command_of(call, {});
-    for (const std::string& word : words)
-        command.values.push_back(Bytes::copy(word));
+                                        std::vector<Bytes> words) {
+    kv::Command command = lock::command_of(call, std::move(words));
     if (const auto read = lock::read_request(command); !read)
         co_return fail(Errc::InvalidArgument, read.error().context.substr(sizeof "ERR"));
     co_return co_await access.ask_facet(std::move(command));
@@ -66,9 +64,7 @@ port::Task<Result<Findings>> find_stuck_locks(ClusterAccess& access) {
 
 port::Task<Result<admin::LockList>> list_locks(ClusterAccess& access, std::string prefix,
                                                std::string after) {
-    std::vector<std::string> words{"prefix", std::move(prefix),
-                                   "after",  std::move(after),
-                                   "count",  std::to_string(lock::kListedMax)};
+    auto words = resp::values_of(api::LockList{prefix, after, lock::kListedMax});
     const auto reply = CO_TRY(co_await ask_locks(access, lock::Call::List, std::move(words)));
     admin::LockList list{.more = reply.items.size() == lock::kListedMax};
     for (const kv::Reply& one : reply.items)
@@ -78,7 +74,7 @@ port::Task<Result<admin::LockList>> list_locks(ClusterAccess& access, std::strin
 
 port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string name) {
     const auto reply =
-        CO_TRY(co_await ask_locks(access, lock::Call::Describe, std::vector(1, name)));
+        CO_TRY(co_await ask_locks(access, lock::Call::Describe, std::vector(1, Bytes::copy(name))));
     if (reply.items.empty())
         co_return fail(Errc::NotFound,
                        "the lock '" + without_controls(name) + "' has no holder and no waiter");
@@ -86,7 +82,8 @@ port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string
 }
 
 port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string name) {
-    const auto reply = CO_TRY(co_await ask_locks(access, lock::Call::Evict, std::vector(1, name)));
+    const auto reply =
+        CO_TRY(co_await ask_locks(access, lock::Call::Evict, std::vector(1, Bytes::copy(name))));
     co_return static_cast<uint64_t>(reply.integer);
 }
 

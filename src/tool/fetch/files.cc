@@ -108,7 +108,7 @@ private:
     // A user who may write files need not have the right to create buckets.
     Result<> make_bucket(const file::StoredBucket& saved) {
         const std::string name = job_.as.substr(0, job_.as.find('/'));
-        const resp::Value reply = TRY(job_.link.ask({"FILE.CREATE", name}));
+        const resp::Value reply = TRY(job_.link.ask(api::FileCreate{name}));
         if (reply.is_error() || reply.integer == 0) return {};
         if (saved.stamp || saved.is_versioned() || saved.has_event_rules ||
             !saved.shown.arrivals.empty())
@@ -137,10 +137,11 @@ private:
         return true;
     }
 
-    static void add_headers(Link::Command& command, const SavedFile& saved) {
+    static api::Pairs headers_of(const SavedFile& saved) {
+        api::Pairs headers;
         for (const file::Header& header : saved.manifest.headers)
-            if (file_commands::is_storable(header))
-                command.insert(command.end(), {"HEADER", header.name, header.value});
+            if (file_commands::is_storable(header)) headers.emplace_back(header.name, header.value);
+        return headers;
     }
 
     Result<> copy(const SavedFile& saved) {
@@ -153,7 +154,11 @@ private:
         if (bytes > kPartBytesUsual) return copy_in_parts(saved);
         if (small_.size() == kSmallFilesAtOnce || small_bytes_ + bytes > kPartBytesUsual)
             TRY(send_small_files());
-        Link::Command command{"FILE.PUT", saved.path, "", "ETAG", saved.name.entry.etag, "NX"};
+        Link::Command command = api::FilePut{.path = saved.path,
+                                             .content = "",
+                                             .etag = saved.name.entry.etag,
+                                             .nx = true,
+                                             .header = headers_of(saved)};
         const bool is_whole = TRY(read(saved, [&command](const Bytes& piece) {
             command[2] += piece.view();
             return Result<>();
@@ -162,7 +167,6 @@ private:
             left_out_[Obstacle::Damaged].push_back(saved.path);
             return {};
         }
-        add_headers(command, saved);
         puts_.push_back(std::move(command));
         small_.emplace_back(saved.path, saved.name.entry);
         small_bytes_ += bytes;
@@ -182,16 +186,15 @@ private:
     Result<> copy_in_parts(const SavedFile& saved) {
         const file::Entry& entry = saved.name.entry;
         if (TRY(note_existing(saved.path, entry))) return {};
-        Link::Command begin{"FILE.BEGIN", saved.path};
-        add_headers(begin, saved);
-        const std::string upload = TRY(job_.link.demand(std::move(begin))).text.str();
+        const api::FileBegin begin{saved.path, headers_of(saved)};
+        const std::string upload = TRY(job_.link.demand(begin)).text.str();
         const uint64_t part_bytes = std::max(kPartBytesUsual, entry.bytes / file::kPartsMax + 1);
         std::string part, tags;
         uint64_t parts = 0, sent = 0;
         const auto send = [&]() -> Result<> {
-            Link::Command command{"FILE.PART", saved.path, upload, std::to_string(++parts)};
+            Link::Command command = api::FilePart{saved.path, upload, ++parts, ""};
             sent += part.size();
-            command.push_back(std::exchange(part, {}));
+            command.back() = std::exchange(part, {});
             const resp::Value tag = TRY(job_.link.demand(std::move(command)));
             tags += (tags.empty() ? "" : ",") + tag.text.str();
             show(sent);
@@ -205,10 +208,10 @@ private:
             if (const auto last = send(); !last) is_whole = std::unexpected(last.error());
         Result<resp::Value> reply = fail(Errc::Corrupt, "");
         if (is_whole.value_or(false))
-            reply = job_.link.ask(
-                {"FILE.COMPLETE", saved.path, upload, tags, "ETAG", entry.etag, "NX"});
+            reply =
+                job_.link.ask(api::FileComplete{saved.path, upload, tags, entry.etag, /*nx=*/true});
         if (!reply || reply->is_error())
-            std::ignore = job_.link.impatient_twin().ask({"FILE.ABORT", saved.path, upload});
+            std::ignore = job_.link.impatient_twin().ask(api::FileAbort{saved.path, upload});
         if (!TRY(std::move(is_whole))) {
             left_out_[Obstacle::Damaged].push_back(saved.path);
             return {};
@@ -227,7 +230,7 @@ private:
 
     // Returns false if the cluster shows no such file.
     Result<bool> note_existing(const std::string& path, const file::Entry& entry) {
-        const resp::Value info = TRY(job_.link.ask({"FILE.INFO", path}));
+        const resp::Value info = TRY(job_.link.ask(api::FileInfo{path}));
         if (info.is_error() || info.items.empty()) return false;
         const auto row = kv::from_reply<api::FileRow>(info);
         if (row.etag == entry.etag && row.bytes == entry.bytes)

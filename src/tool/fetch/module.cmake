@@ -1,6 +1,6 @@
 module(COLD
        DEPS base wire wire/errors wire/json port proto/amqp proto/records core/store core/catalogue
             core/restore facet/chunk facet/consumer facet/file facet/file_commands facet/queue
-            facet/topic service/restore client client/console tool/archive tool/backup tool/kafka
-            tool/restore tool/transfer
+            facet/topic facet/topic_commands service/restore client client/console tool/archive
+            tool/backup tool/kafka tool/restore tool/transfer
        HEAVY fmt::fmt)

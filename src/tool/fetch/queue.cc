@@ -76,7 +76,7 @@ public:
 private:
     // Returns whether the queue exists.
     Result<bool> check_target() {
-        const resp::Value info = TRY(job_.link.ask({"QUEUE.INFO", job_.as}));
+        const resp::Value info = TRY(job_.link.ask(api::QueueInfo{job_.as}));
         if (errors::is(info, errors::NotFound)) return false;
         if (info.is_error()) return refusal(info);
         const auto row = kv::from_reply<api::QueueRow>(info);
@@ -88,15 +88,15 @@ private:
     }
 
     Result<> create(const queue::Definition& saved) {
-        Link::Command command{"QUEUE.CREATE", job_.as};
+        Link::Command command = api::QueueCreate{job_.as};
         queue::Settings given;
         if (saved.origin == queue::Origin::Declared) {
-            Link::Command declare = command;
-            declare.insert(declare.end(),
-                           {"ARGUMENTS", amqp::to_json(amqp::read_table(saved.arguments))});
-            if (!(saved.flags & queue::flag::kDurable)) declare.emplace_back("TRANSIENT");
-            if (saved.flags & queue::flag::kAutoDelete) declare.emplace_back("AUTODELETE");
-            TRY(job_.link.demand(std::move(declare)));
+            const api::QueueCreate declare{
+                .queue = job_.as,
+                .arguments = amqp::to_json(amqp::read_table(saved.arguments)),
+                .is_transient = !(saved.flags & queue::flag::kDurable),
+                .auto_delete = (saved.flags & queue::flag::kAutoDelete) != 0};
+            TRY(job_.link.demand(declare));
             given = queue::settings_of(saved.arguments).value_or(given);
         }
         const auto options =
@@ -164,11 +164,12 @@ private:
     Result<> put_delayed(const queue::Imported& message, uint8_t priority, int64_t delay_ms) {
         const auto properties = amqp::Properties::read(message.properties);
         if (!properties) return fail(Errc::Corrupt, "a message of the backup is malformed");
-        Link::Command command{"QUEUE.PUT", job_.as, message.body.str()};
-        command.insert(command.end(),
-                       {"DELAY", std::to_string(delay_ms), "PRIORITY", std::to_string(priority),
-                        "PROPERTIES", properties->to_json()});
-        TRY(job_.link.demand_once(std::move(command)));
+        const api::QueuePut command{.queue = job_.as,
+                                    .body = message.body,
+                                    .delay = delay_ms,
+                                    .priority = priority,
+                                    .properties = properties->to_json()};
+        TRY(job_.link.demand_once(command));
         outcome_.bytes += message.body.size();
         note_stored(1);
         return {};
@@ -176,7 +177,7 @@ private:
 
     Result<> send() {
         if (batch_count_ == 0) return {};
-        Link::Command command{"QUEUE.IMPORT", job_.as, std::to_string(batch_count_)};
+        Link::Command command = api::QueueImport{job_.as, batch_count_};
         std::ranges::move(std::exchange(batch_, {}), std::back_inserter(command));
         const resp::Value reply = TRY(job_.link.demand_once(std::move(command)));
         if (std::cmp_not_equal(kv::from_reply<api::QueueImported>(reply).stored, batch_count_))

@@ -5,6 +5,7 @@
 #include "core/catalogue/units.h"
 #include "facet/consumer/records.h"
 #include "facet/topic/records.h"
+#include "facet/topic_commands/api.h"
 #include "tool/fetch/fetch.h"
 #include "tool/kafka/copier.h"
 #include "tool/kafka/target.h"
@@ -154,11 +155,12 @@ private:
         if (!saved_.source.empty())
             outcome_.notes.push_back("the topic " + job_.as +
                                      " does not record the changes of keyspace " + saved_.source);
-        Link::Command command{existing_partitions_ ? "TOPIC.ALTER" : "TOPIC.CREATE", job_.as};
-        if (existing_partitions_ < saved_.partitions)
-            command.insert(command.end(), {"PARTITIONS", std::to_string(saved_.partitions)});
+        api::TopicCreate wanted{job_.as};
+        if (existing_partitions_ < saved_.partitions) wanted.partitions = saved_.partitions;
         for (const topic::Setting& setting : settings)
-            command.insert(command.end(), {"SET", setting.name, setting.value});
+            wanted.set.emplace_back(setting.name, setting.value);
+        Link::Command command = wanted;
+        if (existing_partitions_) command = api::TopicAlter{job_.as, wanted.partitions, wanted.set};
         if (command.size() > 2) TRY(job_.link.demand(std::move(command)));
         return {};
     }
@@ -225,9 +227,12 @@ private:
                 record.committed->topic_id != saved_.id || record.committed->offset < 0)
                 return Result<>();
             const std::string index = std::to_string(partition.index) + ":";
-            commits.push_back({"TOPIC.COMMIT", job_.as, consumer::first_name_in(key),
-                               index + std::to_string(record.committed->offset), "IF", index + "-1",
-                               "METADATA", record.committed->metadata.str()});
+            commits.push_back(
+                api::TopicCommit{.topic = job_.as,
+                                 .group = consumer::first_name_in(key),
+                                 .cursor = index + std::to_string(record.committed->offset),
+                                 .if_ = index + "-1",
+                                 .metadata = record.committed->metadata});
             return Result<>();
         };
         TRY(coordinator.for_each<consumer::OffsetRecord>(consumer::key_of(consumer::Table::Offset),

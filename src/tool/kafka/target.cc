@@ -43,8 +43,10 @@ std::vector<Link::Command> commits_of(const Subscription& subscription,
     std::vector<Link::Command> commands;
     commands.reserve(cursors.size());
     for (const auto& [key, cursor] : cursors)
-        commands.push_back({"TOPIC.COMMIT", subscription.topic, subscription.group,
-                            topic_commands::text_of(cursor), "METADATA", key.first});
+        commands.push_back(api::TopicCommit{.topic = subscription.topic,
+                                            .group = subscription.group,
+                                            .cursor = topic_commands::text_of(cursor),
+                                            .metadata = key.first});
     return commands;
 }
 
@@ -63,7 +65,7 @@ Result<std::vector<resp::Value>> ask_many(Link& link, std::vector<Link::Command>
 }
 
 Link::Command import_command(const Partition& partition, const std::string& origin) {
-    return {"TOPIC.IMPORT", partition.topic, origin, std::to_string(partition.index)};
+    return api::TopicImport{partition.topic, origin, partition.index};
 }
 
 Result<int64_t> end_in_reply(const resp::Value& reply) {
@@ -75,7 +77,7 @@ Result<int64_t> end_in_reply(const resp::Value& reply) {
 }
 
 Result<std::optional<TargetTopic>> Target::describe(const std::string& name) {
-    const resp::Value reply = TRY(link_.ask({"TOPIC.INFO", name}));
+    const resp::Value reply = TRY(link_.ask(api::TopicInfo{name}));
     if (errors::is(reply, errors::NotFound)) return std::nullopt;
     if (reply.is_error()) return refusal(reply);
     TargetTopic topic;
@@ -96,10 +98,9 @@ Result<TargetTopic> Target::describe_existing(const std::string& name) {
 
 Result<TargetTopic> Target::claim(const std::string& name, size_t partitions,
                                   const std::string& origin) {
-    const std::string count = std::to_string(partitions);
     auto topic = TRY(describe(name));
     if (!topic) {
-        TRY(link_.demand({"TOPIC.CREATE", name, "PARTITIONS", count}));
+        TRY(link_.demand(api::TopicCreate{name, partitions}));
         topic = TRY(describe_existing(name));
     }
     if (topic->partitions.size() > partitions)
@@ -113,8 +114,7 @@ Result<TargetTopic> Target::claim(const std::string& name, size_t partitions,
     const auto replies = TRY(ask_many(link_, std::move(checks)));
     for (const resp::Value& reply : replies)
         TRY(end_in_reply(reply));
-    if (topic->partitions.size() < partitions)
-        TRY(link_.demand({"TOPIC.ALTER", name, "PARTITIONS", count}));
+    if (topic->partitions.size() < partitions) TRY(link_.demand(api::TopicAlter{name, partitions}));
     topic->partitions.resize(partitions);
     return std::move(*topic);
 }
@@ -124,31 +124,31 @@ Result<> Target::configure(const std::string& name, const SourceSettings& settin
                            Reasons& problems) {
     const TargetTopic topic = TRY(describe_existing(name));
     SourceSettings wanted;
-    Link::Command all{"TOPIC.ALTER", name};
+    api::TopicAlter all{name};
     for (const SourceSetting& setting : settings) {
         problems.erase({"setting", name + "/" + setting.name});
         if (!must_set(setting, topic)) continue;
         wanted.push_back(setting);
-        all.insert(all.end(), {"SET", setting.name, setting.value});
+        all.set.emplace_back(setting.name, setting.value);
     }
-    if (wanted.empty() || !TRY(link_.ask(std::move(all))).is_error()) return {};
-    Link::Command vital{"TOPIC.ALTER", name};
+    if (wanted.empty() || !TRY(link_.ask(all)).is_error()) return {};
+    api::TopicAlter vital{name};
     const auto is_vital = [](const SourceSetting& setting) {
         return setting.name == "cleanup.policy" || setting.name.starts_with("retention.");
     };
     for (const SourceSetting& setting : wanted) {
         if (is_vital(setting)) {
-            vital.insert(vital.end(), {"SET", setting.name, setting.value});
+            vital.set.emplace_back(setting.name, setting.value);
             continue;
         }
         const auto reply =
-            TRY(link_.ask({"TOPIC.ALTER", name, "SET", setting.name, setting.value}));
+            TRY(link_.ask(api::TopicAlter{.topic = name, .set = {{setting.name, setting.value}}}));
         if (!reply.is_error()) continue;
         if (!errors::is(reply, errors::Err)) return refusal(reply);
         problems[{"setting", name + "/" + setting.name}] = errors::sentence(reply.text.view());
     }
-    if (vital.size() == 2) return {};
-    const auto altered = link_.demand(std::move(vital));
+    if (vital.set.empty()) return {};
+    const auto altered = link_.demand(vital);
     if (altered) return {};
     return fail(
         altered.error().code,
@@ -157,8 +157,7 @@ Result<> Target::configure(const std::string& name, const SourceSettings& settin
 
 Result<std::optional<Page>> Target::read(const Partition& partition, int64_t offset, size_t count) {
     const resp::Value reply =
-        TRY(link_.ask({"TOPIC.READ", partition.topic, "PARTITION", std::to_string(partition.index),
-                       "FROM", std::to_string(offset), "COUNT", std::to_string(count)}));
+        TRY(link_.ask(api::TopicRead{partition.topic, partition.index, offset, count}));
     if (errors::is(reply, errors::Compacted)) return std::nullopt;
     const auto found = kv::from_reply<api::TopicPage<>>(reply);
     const auto cursor = topic_commands::read_cursor(found.cursor);
@@ -175,7 +174,7 @@ Result<std::vector<std::map<int32_t, int64_t>>> Target::committed(
     std::vector<Link::Command> commands;
     commands.reserve(all.size());
     for (const auto& [group, name] : all)
-        commands.push_back({"TOPIC.GROUPS", name, "GROUP", group});
+        commands.push_back(api::TopicGroups{name, group});
     const auto replies = TRY(ask_many(link_, std::move(commands)));
     std::vector<std::map<int32_t, int64_t>> found(all.size());
     for (size_t i = 0; i < all.size(); ++i)

@@ -347,8 +347,7 @@ public:
 private:
     Result<> read_page() {
         const resp::Value reply =
-            TRY(link_.ask({"TOPIC.READ", topic_, "PARTITION", partition_, "FROM",
-                           std::to_string(offset_), "COUNT", "1000"}));
+            TRY(link_.ask(api::TopicRead{topic_, partition_, offset_, /*count=*/1000}));
         const auto page = kv::from_reply<api::TopicPage<>>(reply);
         for (const api::TopicRecord& record : page.records) {
             if (record.offset >= end_) break;
@@ -371,9 +370,9 @@ private:
     std::string lines_;
 };
 
-Result<resp::Value> ask_about(const Location& input, const char* command,
+Result<resp::Value> ask_about(const Location& input, const app::RespClient::Command& command,
                               const InputContext& context) {
-    auto reply = app::RetryingLink(*context.doors).ask({command, input.name});
+    auto reply = app::RetryingLink(*context.doors).ask(command);
     if (reply) return reply;
     Error& error = reply.error();
     if (errors::is(error.context, errors::NoSuchKeyspace)) error.code = Errc::NotFound;
@@ -467,7 +466,8 @@ Result<> check_for_spark(const Job& job, const app::RedisDoors& doors) {
 // Keyspaces and topics as the input of a job.
 
 Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const InputContext& context) {
-    const resp::Value partitions = TRY(ask_about(keyspace, "ASTERIAS.KEYS", context));
+    const resp::Value partitions =
+        TRY(ask_about(keyspace, {"ASTERIAS.KEYS", keyspace.name}, context));
     std::vector<Split> splits;
     for (const resp::Value& number : partitions.items) {
         const std::string partition = std::to_string(number.integer);
@@ -479,7 +479,7 @@ Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const Input
 
 // Each partition gets a single mapper, which therefore sees a key's records in order.
 Result<std::vector<Split>> topic_splits(const Location& topic, const InputContext& context) {
-    const resp::Value info = TRY(ask_about(topic, "TOPIC.INFO", context));
+    const resp::Value info = TRY(ask_about(topic, api::TopicInfo{topic.name}, context));
     std::vector<Split> splits;
     const auto details = kv::from_reply<api::TopicDetails>(info);
     for (const api::TopicLog& log : details.logs)

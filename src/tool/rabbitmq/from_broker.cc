@@ -68,7 +68,7 @@ public:
 
     // The description and the tags do not affect clients.
     Result<std::string> of_metadata(const Entry& entry) {
-        const resp::Value found = TRY(link_.ask({"VHOST.GETMETA", entry.name}));
+        const resp::Value found = TRY(link_.ask(api::VhostGetMeta{entry.name}));
         if (errors::is(found, errors::NotFound)) return kMissing;
         if (found.is_error()) return refusal(found);
         const std::string type =
@@ -78,7 +78,7 @@ public:
 
     Result<std::string> of_queue(const Entry& entry) {
         const queue::Step step = request_of(queue::Call::Create, entry).step;
-        const resp::Value found = TRY(link_.ask({"QUEUE.INFO", step.name.str()}));
+        const resp::Value found = TRY(link_.ask(api::QueueInfo{step.name}));
         if (errors::is(found, errors::NotFound)) return kMissing;
         if (found.is_error()) return refusal(found);
         const auto details = kv::from_reply<api::QueueDetails>(found);
@@ -90,7 +90,8 @@ public:
 
     Result<std::string> of_exchange(const Entry& entry) {
         const queue::Step step = request_of(queue::Call::CreateExchange, entry).step;
-        const auto found = TRY(find<api::ExchangeRow>({"EXCHANGE.LIST"}, step.name));
+        const api::ExchangeList list{.prefix = step.name, .count = 1};
+        const auto found = TRY(find<api::ExchangeRow>(list, step.name));
         if (!found) return kMissing;
         if (found->type != step.other)
             return "in the cluster, it has the type " + found->type.str();
@@ -101,9 +102,9 @@ public:
 
     Result<std::string> of_policy(const Entry& entry) {
         const queue::Request request = request_of(queue::Call::SetPolicy, entry);
-        Link::Command command{"POLICY.LIST"};
-        if (request.is_operator) command.emplace_back("OPERATOR");
-        const auto found = TRY(find<api::PolicyRow>(std::move(command), request.step.name));
+        const api::PolicyList list{
+            .prefix = request.step.name, .count = 1, .is_operator = request.is_operator};
+        const auto found = TRY(find<api::PolicyRow>(list, request.step.name));
         if (!found) return kMissing;
         if (found->pattern.view() != request.policy.pattern.view() ||
             found->apply_to.view() != queue::name_of(request.policy.target) ||
@@ -121,8 +122,8 @@ public:
                 if (page.is_error() && !errors::is(page, errors::NotFound)) return refusal(page);
                 return page;
             };
-            const resp::Value all = TRY(
-                all_pages({"EXCHANGE.BINDINGS", step.name.str()}, "cursor", queue::kCountMax, ask));
+            const resp::Value all =
+                TRY(all_pages(api::ExchangeBindings{step.name}, "cursor", queue::kCountMax, ask));
             for (const api::BindingRow& one : kv::rows_from_reply<api::BindingRow>(all))
                 known->second.emplace(one.destination.str(), one.kind.view() == "exchange",
                                       one.pattern.str(),
@@ -137,10 +138,9 @@ private:
     // The destination, whether it is an exchange, the pattern, and the arguments.
     using Binding = std::tuple<std::string, bool, std::string, uint64_t>;
 
-    // A name sorts before all longer names that begin with it.
+    // `list` has the name as its prefix. A name sorts before all longer names that begin with it.
     template <typename Row>
     Result<std::optional<Row>> find(Link::Command list, const Bytes& name) {
-        list.insert(list.end(), {"PREFIX", name.str(), "COUNT", "1"});
         const resp::Value page = TRY(link_.demand(std::move(list)));
         std::vector<Row> rows = kv::rows_from_reply<Row>(page);
         if (rows.empty() || rows[0].name != name) return std::nullopt;

@@ -105,7 +105,7 @@ Result<> Mover::take_turn(Turn turn, bool moves) {
         return {};
     }
 
-    Target target{{"QUEUE.IMPORT", queue::Name{queue.vhost, queue.name}.full().str()}};
+    Target target{queue::Name{queue.vhost, queue.name}.full()};
     if (!TRY(ask_target(lane, target, {}))) return {};
     uint64_t count = std::min({lane.count, target.room_messages,
                                std::max<uint64_t>(1, target.room_bytes / lane.largest_bytes)});
@@ -201,8 +201,8 @@ Result<bool> Mover::store_all(Turn turn, Target& target, std::span<const Deliver
 
 // Returns false, and gives the lane the reason, if the cluster refuses this queue.
 Result<bool> Mover::ask_target(Lane& lane, Target& target, Link::Command messages) {
-    Link::Command command = target.command;
-    command.push_back(std::to_string(messages.size() / 3));  // each has three words
+    const size_t count = messages.size() / 3;  // each has three words
+    Link::Command command = api::QueueImport{target.queue, count};
     std::ranges::move(messages, std::back_inserter(command));
     const resp::Value reply =
         TRY(messages.empty() ? link_.ask(std::move(command)) : link_.ask_once(std::move(command)));

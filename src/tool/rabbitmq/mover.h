@@ -51,8 +51,8 @@ public:
 private:
     // The queue of the cluster, as QUEUE.IMPORT describes it.
     struct Target {
-        Link::Command command;  // without messages
-        uint64_t stored = 0;    // by the last command
+        Bytes queue;          // the full name
+        uint64_t stored = 0;  // by the last command
         uint64_t room_messages = 0, room_bytes = 0;
     };
     struct Turn {

@@ -199,7 +199,7 @@ Result<Topology> guess_topology(Job& job, Link& link) {
     const RabbitOptions& options = job.options;
     Topology topology;
     const auto ask = [&link](Link::Command command) { return link.demand(std::move(command)); };
-    const resp::Value listed = TRY(all_pages({"QUEUE.LIST"}, "name", queue::kCountMax, ask));
+    const resp::Value listed = TRY(all_pages(api::QueueList{}, "name", queue::kCountMax, ask));
     for (const api::QueueRow& one : kv::rows_from_reply<api::QueueRow>(listed))
         if (const queue::Name name = queue::Name::of(one.name);
             is_chosen_vhost(options, name.host) && is_chosen_queue(options, name.local) &&

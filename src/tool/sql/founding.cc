@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "facet/names/api.h"
 #include "facet/queue/api.h"
 
 namespace asterias::sql {
@@ -44,8 +45,8 @@ SqlOutcome<std::map<uint64_t, uint64_t>> room_of_nodes(Site& site, const std::st
 SqlOutcome<std::vector<std::string>> bookmarks_of(Site& site, const std::string& server) {
     std::vector<std::string> queues;
     for (;;) {
-        app::RespClient::Command command{"queue.list", "PREFIX", prefix_of(server) + "outbox/"};
-        if (!queues.empty()) command.insert(command.end(), {"AFTER", queues.back()});
+        api::QueueList command{.prefix = prefix_of(server) + "outbox/"};
+        if (!queues.empty()) command.after = queues.back();
         const resp::Value page = TRY(site.ask(command));
         if (page.items.empty()) return queues;
         for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(page))
@@ -56,7 +57,7 @@ SqlOutcome<std::vector<std::string>> bookmarks_of(Site& site, const std::string&
 // The stopped relay may still hold a lease on the bookmark.
 Result<> save_bookmark(Site& site, const std::string& server, const std::string& queue) {
     const resp::Value taken =
-        TRY(site.files.link().ask({"queue.take", queue, "LEASE", "1000", "WAIT", "12000"}));
+        TRY(site.files.link().ask(api::QueueTake{.queue = queue, .lease = 1000, .wait = 12000}));
     const std::string rest = queue.substr((prefix_of(server) + "outbox/").size());
     const size_t slash = std::min(rest.find('/'), rest.size());  // the end of the generation
     for (const api::QueueMessage& bookmark : kv::rows_from_reply<api::QueueMessage>(taken))
@@ -143,8 +144,9 @@ SqlOutcome<std::vector<std::string>> forget_ended_programs(Site& site, const std
 
 SqlOutcome<> forget_copies(Site& site, const Server& server) {
     for (const Copy& copy : server.copies)
-        TRY(site.ask({"service.deregister", prefix_of(server.name) + "copies",
-                      "sql-copy-" + std::to_string(copy.node) + "-" + server.name}));
+        TRY(site.ask(
+            api::ServiceDeregister{prefix_of(server.name) + "copies",
+                                   "sql-copy-" + std::to_string(copy.node) + "-" + server.name}));
     return {};
 }
 
@@ -223,7 +225,7 @@ SqlOutcome<> finish_generation(Site& site, const std::string& server,
     const std::string own = prefix_of(server) + "outbox/" + whole.settings["generation"] + "/";
     const std::vector<std::string> bookmarks = TRY(bookmarks_of(site, server));
     for (const std::string& queue : bookmarks)
-        if (!queue.starts_with(own)) TRY(site.ask({"queue.delete", queue}));
+        if (!queue.starts_with(own)) TRY(site.ask(api::QueueDelete{queue}));
     for (const char* name : {"origin", "upgrade_to", "upgrade_node"})
         whole.settings.erase(name);
     TRY(site.checked(site.try_store(server, whole.settings)));

@@ -3,6 +3,7 @@
 
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "facet/names/api.h"
 #include "facet/queue/api.h"
 #include "runtime/epoll/tls/certificates.h"
 #include "tool/sql/checks.h"
@@ -40,10 +41,10 @@ SqlOutcome<> remove_server(Site& site, Server server) {
     erase_directories(site, programs);
     const auto delete_some = [&]() -> SqlOutcome<bool> {
         const resp::Value page =
-            TRY(site.ask({"queue.list", "PREFIX", prefix_of(name) + "outbox/"}));
+            TRY(site.ask(api::QueueList{.prefix = prefix_of(name) + "outbox/"}));
         for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(page)) {
             keep_bookmark(site, name, queue.name.str());
-            TRY(site.ask({"queue.delete", queue.name.str()}));
+            TRY(site.ask(api::QueueDelete{queue.name.str()}));
         }
         return page.items.empty();
     };
@@ -55,7 +56,7 @@ SqlOutcome<> remove_server(Site& site, Server server) {
     TRY(forget_copies(site, server));
     std::ranges::partition(server.databases, [&](auto& database) { return database != name; });
     for (const std::string& database : server.databases)
-        TRY(site.ask({"service.deregister", service_of_databases(name), id_of_database(database)}));
+        TRY(site.ask(api::ServiceDeregister{service_of_databases(name), id_of_database(database)}));
     return {};
 }
 
@@ -64,13 +65,13 @@ SqlOutcome<> take_name(Site& site, const Server& server) {
     const std::string service = prefix_of(server.name) + runtime::random_hex(8),
                       id = "sql-new-" + server.name;
     const auto claim =
-        site.files.link().ask({"service.register", service, id, "127.0.0.1", "0", "TTL", "60000"});
+        site.files.link().ask(api::ServiceRegister{service, id, "127.0.0.1", "0", /*ttl=*/60000});
     if (!claim && claim.error().code == Errc::AlreadyExists)
         return site.fail(app::kCheckFailed, "another command is creating " + server.name);
     TRY(site.checked(claim));
     auto taken = expect_unused(site, server.name);
     if (taken) taken = site.checked(site.try_store(server.name, server.settings));
-    TRY(site.ask({"service.deregister", service, id}));
+    TRY(site.ask(api::ServiceDeregister{service, id}));
     return taken;
 }
 

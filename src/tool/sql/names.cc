@@ -47,7 +47,7 @@ SqlOutcome<> expect_free_names(Site& site, const std::string& server) {
     const json::Value jobs = TRY(site.jobs.list(prefix, false));
     for (const json::Value& job : jobs.array("programs"))
         if (!is_numbered(job.string("name"), prefix)) note("the job ", job.string("name"));
-    const resp::Value queues = TRY(site.ask({"queue.list", "PREFIX", prefix}));
+    const resp::Value queues = TRY(site.ask(api::QueueList{.prefix = prefix}));
     for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(queues))
         if (const std::string name = queue.name.str();
             !name.starts_with(prefix + "outbox/") || !is_numbered(name, prefix + "outbox/"))

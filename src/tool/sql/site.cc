@@ -23,8 +23,7 @@ Result<Servers> read_servers(app::RetryingLink& link) {
     names::Directory directory;
     std::string after;
     do {
-        app::RespClient::Command command{"service.find", "UNDER", "sql"};
-        if (!after.empty()) command.insert(command.end(), {"AFTER", after});
+        const api::ServiceFind command{.under = "sql", .after = api::unless_empty(after)};
         const resp::Value reply = TRY(link.ask(command));
         const auto page = kv::from_reply<api::InstancePage<>>(reply);
         for (const api::InstanceRow& found : page.instances) {
@@ -126,10 +125,9 @@ SqlOutcome<Server> Site::server(const std::string& name) {
 }
 
 Result<> Site::try_store(const std::string& server, const Settings& settings) {
-    app::RespClient::Command command{"service.register", service_of_databases(server),
-                                     id_of_database(server), "127.0.0.1", "0"};
-    for (const auto& [name, value] : settings)
-        command.insert(command.end(), {"ATTRIBUTE", name, value});
+    api::ServiceRegister command{service_of_databases(server), id_of_database(server), "127.0.0.1",
+                                 "0"};
+    command.attribute.assign(settings.begin(), settings.end());
     TRY(files.link().ask(command));
     return {};
 }

@@ -291,7 +291,7 @@ port::Task<Result<void>> Courier::deliver(Spool::Key key) {
 port::Task<Result<uint64_t>> Courier::choose_partition(Spool::Key key,
                                                        std::optional<Bytes> record_key) {
     if (now() >= lines_[key.line].partitions_at) {
-        const Words question{"TOPIC.INFO", lines_[key.line].name};
+        const Words question = api::TopicInfo{lines_[key.line].name};
         auto answered = co_await servers().call(question);
         const resp::Value info = CO_TRY(answered);
         lines_[key.line].partitions = std::max(1, kv::from_reply<api::TopicRow>(info).partitions);

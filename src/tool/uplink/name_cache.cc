@@ -86,8 +86,8 @@ port::Task<Result<void>> NameCache::follow_instances() {
     std::string cursor = std::exchange(cursor_, "");  // after an error, all is read again
     std::set<std::string> unconfirmed;
     for (bool has_more = true; has_more;) {
-        Words command{"SERVICE.WATCH", "ALL", "WAIT", "2000"};
-        if (!cursor.empty()) command.insert(command.end(), {"CURSOR", cursor});
+        Words command =
+            api::ServiceWatch{.all = true, .wait = 2000, .cursor = api::unless_empty(cursor)};
         auto answered = co_await ask(std::move(command));
         const resp::Value reply = CO_TRY(answered);
         const auto page = kv::from_reply<api::InstanceChanges<>>(reply);
@@ -113,13 +113,13 @@ port::Task<Result<void>> NameCache::follow_links() {
     std::map<std::string, std::string> links;
     for (const auto& [name, service] : copy_.directory.services())
         if (!service.link.empty()) links[name] = "";
-    for (Words command{"SERVICE.LIST"}; !command.back().empty();) {
+    for (Words command = api::ServiceList{}; !command.back().empty();) {
         auto answered = co_await ask(command);
         const resp::Value reply = CO_TRY(answered);
         const auto page = kv::from_reply<api::ServicePage<>>(reply);
         for (const api::ServiceRow& one : page.services)
             if (one.link) links[one.name] = *one.link;
-        command = {"SERVICE.LIST", "AFTER", page.next.value_or("")};
+        command = api::ServiceList{.after = page.next.value_or("")};
     }
     for (const auto& [name, target] : links)
         apply(names::encode(names::Link{name, target}));

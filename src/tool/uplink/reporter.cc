@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "client/console/version.h"
+#include "facet/names/api.h"
 #include "port/co_try.h"
 #include "wire/errors/kinds.h"
 
@@ -13,13 +14,8 @@ constexpr size_t kReportBatch = 256;
 
 Words registration(const Member& member, const std::string& service, const std::string& id,
                    const peer::Members& neighbours) {
-    Words words{"SERVICE.REGISTER",
-                service,
-                id,
-                member.address.host,
-                std::to_string(member.address.port),
-                "TTL",
-                std::to_string(kReportLease / milliseconds(1))};
+    api::ServiceRegister command{service, id, member.address.host, member.address.port,
+                                 kReportLease};
     Labels attributes = member.tags;
     attributes["name"] = member.name;
     attributes["site"] = member.site;
@@ -30,8 +26,8 @@ Words registration(const Member& member, const std::string& service, const std::
         list += (list.empty() ? "agent-" : " agent-") + to_string(neighbour);
     }
     for (const auto& [name, value] : attributes)
-        words.insert(words.end(), {"ATTRIBUTE", name, value});
-    return words;
+        command.attribute.emplace_back(name, value);
+    return command;
 }
 
 }  // namespace
@@ -79,11 +75,11 @@ std::vector<Words> Reporter::changes(bool renews) {
             const std::string id = (of_dead ? "dead-agent-" : "agent-") + to_string(number);
             const bool belongs = of_dead ? member.state == Member::State::Dead : member.is_living();
             Words command = belongs ? registration(member, service, id, links[number])
-                                    : Words{"SERVICE.DEREGISTER", service, id};
+                                    : api::ServiceDeregister{service, id};
             if ((sent_[id] = stable_hash(app::request_text({command}))) != before[id])
                 commands.push_back(std::move(command));
             else if (belongs && renews)
-                commands.push_back({"SERVICE.RENEW", service, id});
+                commands.push_back(api::ServiceRenew{service, id});
         }
     }
     return commands;
