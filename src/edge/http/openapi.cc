@@ -6,8 +6,12 @@
 
 #include "base/ascii.h"
 #include "base/check.h"
+#include "edge/shared/api.h"
 #include "edge/shared/rows.h"
 #include "facet/all/tables.h"
+#include "facet/names/api.h"
+#include "facet/queue/api.h"
+#include "facet/topic_commands/api.h"
 #include "proto/http/message.h"
 #include "proto/resp/command_info.h"
 #include "wire/json/document.h"
@@ -29,9 +33,9 @@ Texts parts_of(std::string_view text, char separator) {
 // A line "WORDS: TYPE -- TEXT" of an openapi.txt file, with the lines indented below it.
 struct OutlineLine {
     Texts words;
-    std::string_view type;
-    std::string text;
+    std::string type, text;
     std::vector<OutlineLine> below{};
+    bool is_required = false;
 
     Object described(const char* field = "description") const {
         return text.empty() ? Object() : Object().add(field, text);
@@ -51,7 +55,99 @@ void read_outline(std::string_view text, std::vector<OutlineLine>& top) {
         }
         std::string_view type = http::cut(line, " -- ");
         const std::string_view words = http::cut(type, ": ");
-        level->push_back({parts_of(words, ' '), type, std::string(line)});
+        level->push_back({parts_of(words, ' '), std::string(type), std::string(line)});
+    }
+}
+
+// Describes a type of core/store/reply/typed.h in the notation of the outlines.
+struct ReplyOutliner {
+    template <typename T>
+    void describe() {
+        if constexpr (std::same_as<T, kv::Reply>) {
+            line.type = "any";
+        } else if constexpr (std::integral<T>) {
+            line.type = std::same_as<T, bool> ? "(0|1)" : "integer";
+        } else if constexpr (std::same_as<T, Bytes> || std::same_as<T, std::string>) {
+            line.type = std::same_as<T, Bytes> ? "Bytes" : "string";
+        } else if constexpr (kv::typed::kListKind<T> != kv::Reply::Kind::Array) {
+            line.type =
+                kv::typed::kListKind<T> == kv::Reply::Kind::Map ? "object" : "Bytes|null[][]";
+        } else if constexpr (requires { typename T::value_type; }) {
+            using Item = typename T::value_type;
+            describe<Item>();
+            if (std::same_as<T, kv::IfSet<Item>>)
+                line.is_required = false;
+            else
+                line.type += std::same_as<T, std::optional<Item>> ? "|null" : "[]";
+        } else {
+            line.type = "object";
+            T().visit_fields(*this);
+        }
+    }
+    template <typename... Members>
+    void operator()(std::string_view names, const Members&...) {
+        (add_field(names).template describe<Members>(), ...);
+    }
+    ReplyOutliner add_field(std::string_view& names) {
+        line.below.push_back({{kv::typed::take_name(names)}, "", "", {}, requires_fields});
+        return {line.below.back(), requires_fields};
+    }
+
+    OutlineLine& line;
+    bool requires_fields;
+};
+
+// The structs that an outline may name.
+constexpr std::pair<std::string_view, void (ReplyOutliner::*)()> kReplyStructs[] = {
+    {"FeedEvent", &ReplyOutliner::describe<api::FeedEvent>},
+    {"FeedPage", &ReplyOutliner::describe<api::FeedPage>},
+    {"QueueDetails", &ReplyOutliner::describe<api::QueueDetails>},
+    {"QueueMessage", &ReplyOutliner::describe<api::QueueMessage>},
+    {"ExchangeRow", &ReplyOutliner::describe<api::ExchangeRow>},
+    {"BindingRow", &ReplyOutliner::describe<api::BindingRow>},
+    {"PolicyRow", &ReplyOutliner::describe<api::PolicyRow>},
+    {"TopicRow", &ReplyOutliner::describe<api::TopicRow>},
+    {"TopicDetails", &ReplyOutliner::describe<api::TopicDetails>},
+    {"TopicGroupRow", &ReplyOutliner::describe<api::TopicGroupRow>},
+    {"TopicPage", &ReplyOutliner::describe<api::TopicPage<>>},
+    {"InstanceRow", &ReplyOutliner::describe<api::InstanceRow>},
+    {"InstancePage", &ReplyOutliner::describe<api::InstancePage<>>},
+    {"InstanceChanges", &ReplyOutliner::describe<api::InstanceChanges<>>},
+    {"ServicePage", &ReplyOutliner::describe<api::ServicePage<>>},
+};
+
+// Gives the fields of a struct the descriptions and the narrower types that an outline states.
+void refine_fields(OutlineLine& derived, const std::vector<OutlineLine>& stated) {
+    for (const OutlineLine& line : stated)
+        for (const std::string_view name : line.words) {
+            OutlineLine* field = nullptr;
+            for (OutlineLine& one : derived.below)
+                if (one.words[0] == name) field = &one;
+            CHECK(field, "an outline names only fields that the struct has");
+            field->text = line.text;
+            if (line.type.empty()) {
+                refine_fields(*field, line.below);
+            } else {
+                field->type = line.type;
+                field->below = line.below;
+            }
+        }
+}
+
+// Replaces each type api::NAME with an object that has the fields of that struct.
+void expand_replies(std::vector<OutlineLine>& lines) {
+    for (OutlineLine& line : lines) {
+        expand_replies(line.below);
+        std::string_view type = line.type;
+        if (!take_prefix(type, "api::")) continue;
+        OutlineLine derived{line.words, "", line.text};
+        ReplyOutliner outliner{derived, type.contains('*')};
+        for (const auto& [name, describe] : kReplyStructs)
+            if (name == type.substr(0, type.find_first_of("*["))) (outliner.*describe)();
+        CHECK(!derived.type.empty(), "kReplyStructs lists each struct that an outline names");
+        if (type.ends_with("[]")) derived.type += "[]";
+        refine_fields(derived, line.below);
+        line = std::move(derived);
     }
 }
 
@@ -100,7 +196,7 @@ Object schema_of(const OutlineLine& line) {
     Array required;
     for (const OutlineLine& member : line.below)
         for (std::string_view name : member.words) {
-            if (take_star(name)) required.add(name);
+            if (take_star(name) || member.is_required) required.add(name);
             properties.add(name, member.described().merge(schema_of(member)));
         }
     if (!required.empty()) members.add("required", required);
@@ -286,6 +382,7 @@ std::string openapi_document(std::string_view version,
     std::vector<OutlineLine> lines;
     for (const Outline& outline : openapi_outlines())
         read_outline(outline.text, lines);
+    expand_replies(lines);
     Object document, examples, all_paths, components;
     std::vector<std::pair<std::string_view, Object>> items;  // in the order of their examples
     std::map<std::string_view, Object> sections;

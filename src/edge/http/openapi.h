@@ -1,5 +1,6 @@
 // edge/http/openapi.h: the description of the API in OpenAPI 3.1. It is made from the command
-// tables and from the outline openapi.txt of each module. The outline here explains the notation.
+// tables, the structs of the replies, and the outline openapi.txt of each module. The outline here
+// explains the notation.
 #pragma once
 
 #include <map>
