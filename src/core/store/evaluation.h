@@ -105,12 +105,14 @@ inline constexpr size_t kStoredReplyBytesMax = 4 * 1024;
 inline constexpr size_t kInlineRecordMost = 8 * 1024;  // kInlineBytesMax and its encoding
 // To evaluate() a read of all keys: see span.h.
 inline constexpr std::string_view kReadElsewhere = "ERR all keys are not read like some keys";
-inline constexpr std::string_view kReplyTooLong =
-    "ERR the values asked for exceed 33554432 bytes together (reply-bytes-max); ask for fewer keys";
-inline constexpr std::string_view kEffectsTooLong =
-    "ERR what this command changes exceeds 50331648 bytes (effects-bytes-max); use several";
-inline constexpr std::string_view kTooManyKeys =
-    "ERR too many keys in one command, at most 65536 (keys-max)";
+inline constexpr errors::Text kReplyTooLong{
+    "ERR the values asked for exceed 33554432 bytes together (reply-bytes-max); ask for fewer keys",
+    errors::ReplyTooLarge};
+inline constexpr errors::Text kEffectsTooLong{
+    "ERR what this command changes exceeds 50331648 bytes (effects-bytes-max); use several",
+    errors::WorkTooLarge};
+inline constexpr errors::Text kTooManyKeys{
+    "ERR too many keys in one command, at most 65536 (keys-max)", errors::WorkTooLarge};
 inline constexpr std::string_view kFlushedTooMuch =
     "ERR the flushes in this transaction meet more than 1048576 of its keys "
     "(transaction-flushed-max); use several";

@@ -190,7 +190,7 @@ Job<Response> change(Visit& visit, Plan plan) {
         const bool is_late = visit.gateway.now() >= deadline || visit.shared.is_closing;
         if (has_failed &&
             (is_late || !(errors::is_passing(reply) || errors::is(reply, errors::Unknown))))
-            co_return failure_of(reply.text.view());
+            co_return failure_of(reply.text.view(), reply.error_kind);
         if (is_late) co_return refuse(500, "other requests keep changing this instance; try again");
         co_await port::sleep(visit.gateway.shard, kPlanAgain);
     }

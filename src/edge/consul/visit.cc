@@ -342,9 +342,9 @@ port::Task<> Visit::pause_after(size_t bytes) {
     co_await *turn;
 }
 
-std::unexpected<Failure> failure_of(std::string_view error) {
+std::unexpected<Failure> failure_of(std::string_view error, errors::Kind named) {
     const std::string why(errors::sentence(error));
-    switch (errors::classify(error, {errors::NotFinalized})) {
+    switch (errors::classify(error, {errors::NotFinalized}, named)) {
         case errors::NoPerm:
             return refuse(403, "Permission denied: " + why);
         case errors::ClusterDown:

@@ -60,7 +60,7 @@ private:
 };
 
 // Turns an error reply into a failure.
-std::unexpected<Failure> failure_of(std::string_view error);
+std::unexpected<Failure> failure_of(std::string_view error, errors::Kind named = errors::None);
 Response text_response(int status, std::string_view text);
 
 using Handler = Job<Response>(Visit&);

@@ -104,7 +104,7 @@ void Session::run(resp::Request&& request) {
     }
     if (is_sentinel) [[unlikely]]
         return run_as_sentinel(spec, std::move(request));
-    if (const auto error = refusal(spec, request)) return reject(request, *error);
+    if (const auto error = refusal(spec, request)) return reject(request, error->text);
     last_command = &spec;
     if (subscriber_.only_listens() && !Subscriber::may_while_listening(spec))
         return reject(request, only_listens(spec));

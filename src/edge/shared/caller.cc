@@ -72,31 +72,30 @@ void Caller::take_turn(bool share_kept) {
     if (gateway.reply_budget.full()) return gateway.reply_budget.call_when_room(*this);
     if (call_.fence.size() > 0) {
         const resp::CommandSpec& fence = resp::command_spec(resp::CommandId::AsteriasFence);
-        auto error = refusal(fence, call_.fence);
-        if (!error) error = Queue::refusal(fence, call_.fence);
-        if (error) return refuse(*error);
+        if (const auto error = refusal(fence, call_.fence)) return refuse_with(error->reply());
+        if (const auto error = Queue::refusal(fence, call_.fence)) return refuse(*error);
     }
     if (call_.transaction && !queue_all()) return;
     resp::Request request =
         call_.transaction ? resp::Request(api::Exec{}) : std::move(call_.commands[0]);
-    if (const auto error = check(spec_, request)) return refuse(*error);
+    if (const auto error = check(spec_, request)) return refuse_with(error->reply());
     if (gateway.pause.holds(acting_row(spec_, request), queue_.commands) &&
         gateway.command_budget.refuses()) {
         gateway.recorder.reject(request);
-        return refuse(execute::kBusyMemory);
+        return refuse_busy();
     }
     resume(spec_, std::move(request));
 }
 
-std::optional<std::string> Caller::check(const resp::CommandSpec& spec,
-                                         const resp::Request& request) {
+std::optional<Refused> Caller::check(const resp::CommandSpec& spec, const resp::Request& request) {
     if (request.content_bytes() > gateway.request_bytes_max())
-        return too_large(request, gateway.request_bytes_max());
+        return Refused{too_large(request, gateway.request_bytes_max())};
     spend(request.content_bytes());
     gateway.metrics.commands.add();
     last_command = &spec;
     auto error = refusal(spec, request);
-    if (!error && spec.id == resp::CommandId::Debug && !may_debug(*this)) error = kNoDebug;
+    if (!error && spec.id == resp::CommandId::Debug && !may_debug(*this))
+        error = Refused{std::string(kNoDebug)};
     if (error) gateway.recorder.reject(request);
     return error;
 }
@@ -113,14 +112,15 @@ bool Caller::queue_all() {
         const auto& spec = *std::get<const resp::CommandSpec*>(resp::resolve_command(request));
         auto error = check(spec, request);
         if (!error) {
-            error = Queue::refusal(spec, request);
-            if (!error) error = queue_.add(gateway, spec, request);
-            if (error) gateway.recorder.ran(spec, 0, true);
+            auto text = Queue::refusal(spec, request);
+            if (!text) text = queue_.add(gateway, spec, request);
+            if (!text) continue;
+            gateway.recorder.ran(spec, 0, true);
+            error = Refused{std::move(*text)};
         }
-        if (!error) continue;
         record_discarded();
         answer_.refused_at = i;
-        refuse(*error);
+        refuse_with(error->reply());
         return false;
     }
     call_.commands = std::vector<resp::Request>();
@@ -180,7 +180,7 @@ void Caller::run_here(const resp::Request& request) {
 void Caller::exec(const resp::Request& request) {
     queue_.rider = std::exchange(call_.rider, {});
     auto prepared = Batch::prepare(*this, {}, std::exchange(queue_, {}), request);
-    if (auto* refused = std::get_if<Refused>(&prepared)) return refuse(refused->text);
+    if (auto* refused = std::get_if<Refused>(&prepared)) return refuse_with(refused->reply());
     auto& [command, batch] = std::get<Batch::Prepared>(prepared);
     const size_t held = batch.held_bytes();
     transaction_ = std::make_unique<Transaction>(std::move(batch), kv::Reply::list());

@@ -20,6 +20,7 @@ public:
 
 private:
     void refuse(std::string_view error) override;
+    void refuse_with(kv::Reply&& error) override { finish(std::move(error)); }
     void send(kv::Command&& command, Show show) override;
     void begin(std::unique_ptr<Steps> steps, Show show) override;
     void ask(uint32_t tag, kv::Command&& command, size_t held) override;
@@ -36,7 +37,7 @@ private:
     size_t run(const Queued& part) override;
 
     void take_turn(bool share_kept);
-    std::optional<std::string> check(const resp::CommandSpec& spec, const resp::Request& request);
+    std::optional<Refused> check(const resp::CommandSpec& spec, const resp::Request& request);
     bool queue_all();
     void record_discarded();
     void exec(const resp::Request& request);

@@ -92,15 +92,16 @@ std::optional<std::string> Client::redirect(const kv::Command& command) const {
     return gateway.slots.redirect(command.keys.front().view());
 }
 
-std::optional<std::string> Client::refusal(const resp::CommandSpec& spec,
-                                           const resp::Request& request) const {
+std::optional<Refused> Client::refusal(const resp::CommandSpec& spec,
+                                       const resp::Request& request) const {
     if (user.reads_only || user.restrictions() || user.acls)
-        if (auto error = check_rules(*this, spec, request)) return error;
+        if (auto error = check_rules(*this, spec, request)) return Refused{std::move(*error)};
     const size_t largest = gateway.argument_bytes_max();
     if (request.content_bytes() > largest &&
         std::ranges::any_of(request, [&](const Bytes& a) { return a.size() > largest; }))
-        return "ERR value is longer than value-bytes-max (" +
-               std::to_string(gateway.options.value_bytes_max) + " bytes)";
+        return Refused{"ERR value is longer than value-bytes-max (" +
+                           std::to_string(gateway.options.value_bytes_max) + " bytes)",
+                       errors::ValueTooLarge};
     if (is_audited(spec)) [[unlikely]]
         record_admin_command(*this, spec, request);
     return std::nullopt;
@@ -157,7 +158,7 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
         if (!fits_quota(spec)) return refuse(rights::kOverQuota);
     }
     auto translated = kv::translate(spec, request, stored_database(), gateway.limits(user));
-    if (auto* refused = std::get_if<Refused>(&translated)) return refuse(refused->text);
+    if (auto* refused = std::get_if<Refused>(&translated)) return refuse_with(refused->reply());
     auto& [command, show] = std::get<kv::Translated>(translated);
     if (follows_slots && !identity && fence.empty() && !request_wish_) [[unlikely]]
         if (const auto moved = redirect(command)) return refuse(*moved);

@@ -77,8 +77,8 @@ public:
     std::string_view mode_name() const { return follows_slots ? "cluster" : "standalone"; }
     // Returns an error if the user may not run the command, or if an argument is too long. Denials
     // and administrative commands are written to the audit log.
-    std::optional<std::string> refusal(const resp::CommandSpec& spec,
-                                       const resp::Request& request) const;
+    std::optional<Refused> refusal(const resp::CommandSpec& spec,
+                                   const resp::Request& request) const;
     // Starts a command that needs the store or other shards. Its reply comes through one of the
     // methods below. Returns false, and does nothing, for any other command.
     bool start(const resp::CommandSpec& spec, const resp::Request& request);
@@ -105,9 +105,10 @@ public:
     }
     void after(Duration delay, std::function<void()> action) const;
 
-    // The door implements the methods below. One of the first four answers the current command.
+    // The door implements the methods below. One of the first five answers the current command.
     virtual void refuse(std::string_view error) = 0;
-    virtual void refuse_busy() { refuse(execute::kBusyMemory); }
+    virtual void refuse_with(kv::Reply&& error) { refuse(error.text.view()); }
+    virtual void refuse_busy() { refuse_with(kv::Reply::error(execute::kBusyMemory)); }
     virtual void send(kv::Command&& command, Show show) = 0;
     virtual void begin(std::unique_ptr<Steps> steps, Show show) = 0;
     // Sends one request of a multi-step command (Steps) to the store, like execute().

@@ -254,7 +254,8 @@ void Pump::append(const Records& all, const std::string& next, std::function<voi
         {std::move(whole)}, [this, self = anchor_.weak(), next, on_stored](const auto& replies) {
             if (!self.get()) return;
             if (!replies) return pause(replies.error().context);
-            if (const auto error = topic::error_in(replies->front())) return pause(*error);
+            if (const auto* error = topic::error_in(replies->front()))
+                return pause(error->text.view());
             cursor_ = next;
             trouble_.reset();
             if (on_stored) on_stored();

@@ -210,8 +210,8 @@ void Topics::apply(std::unique_ptr<Changing> changing, kv::Command command, Outc
     run({std::move(command)},
         [this, outcomes = std::move(planned), own = std::move(changing)](auto replies) mutable {
             forget();
-            if (const auto text = replies ? topic::error_in(replies->front()) : std::nullopt)
-                replies = std::unexpected(topics_error_in(*text));
+            if (const auto* failed = replies ? topic::error_in(replies->front()) : nullptr)
+                replies = std::unexpected(topics_error_in(*failed));
             if (replies) return end_round(std::move(own), std::move(outcomes));
             const Error& error = replies.error();
             if (concerns_all(error)) return own->give_up(error);

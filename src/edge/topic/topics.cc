@@ -35,11 +35,11 @@ Error topic_is_internal() {
             "no client can change it"};
 }
 
-Error topics_error_in(std::string_view reply) {
-    if (errors::is(reply, errors::Unknown)) return {Errc::Timeout, std::string(reply)};
-    if (errors::is(reply, errors::NotFound)) return {Errc::NotFound, std::string(reply)};
+Error topics_error_in(const kv::Reply& reply) {
+    if (errors::is(reply, errors::Unknown)) return {Errc::Timeout, reply.text.str()};
+    if (errors::is(reply, errors::NotFound)) return {Errc::NotFound, reply.text.str()};
     return {errors::is(reply, errors::TooManyTopics) ? Errc::Limit : Errc::Unavailable,
-            std::string(reply)};
+            reply.text.str()};
 }
 
 void Topics::run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>> done) {
@@ -55,7 +55,7 @@ void Topics::run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>>
         if (!self.get()) return;
         for (const kv::Reply& reply : running->replies)
             if (reply.kind == kv::Reply::Kind::Error)
-                return running->done(std::unexpected(topics_error_in(reply.text.view())));
+                return running->done(std::unexpected(topics_error_in(reply)));
         running->done(std::move(running->replies));
     };
     if (count == 0) return gateway_.shard.post(finish);

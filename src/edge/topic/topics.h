@@ -151,7 +151,7 @@ Topics& topics_of(Gateway& gateway);
 Error no_topic(std::string_view name);
 // Returns the error for any use of the internal topic but a read at the Kafka port.
 Error topic_is_internal();
-// Converts the text of an error reply to an error of Topics.
-Error topics_error_in(std::string_view reply);
+// Converts an error reply to an error of Topics.
+Error topics_error_in(const kv::Reply& reply);
 
 }  // namespace asterias::edge

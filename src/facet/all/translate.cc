@@ -18,9 +18,10 @@ bool has_longer(const std::vector<Bytes>& texts, size_t bytes_max) {
     return std::ranges::any_of(texts, [=](const Bytes& text) { return text.size() > bytes_max; });
 }
 
-Refused too_long(const std::string& what, size_t bytes_max) {
+Refused too_long(const std::string& what, errors::Kind kind, size_t bytes_max) {
     return {"ERR " + what + " is longer than " + what + "-bytes-max (" + std::to_string(bytes_max) +
-            " bytes)"};
+                " bytes)",
+            kind};
 }
 
 constexpr auto kParsers = [] {
@@ -38,9 +39,9 @@ Translation translate(const resp::CommandSpec& spec, const resp::Request& reques
     Translation answer = kParsers[static_cast<size_t>(spec.id)]({spec, request, database, limits});
     if (const auto* made = std::get_if<Translated>(&answer)) {
         if (has_longer(made->command.keys, limits.key_bytes_max))
-            answer = too_long("key", limits.key_bytes_max);
+            answer = too_long("key", errors::OverLimit, limits.key_bytes_max);
         else if (has_longer(made->command.values, limits.value_bytes_max))
-            answer = too_long("value", limits.value_bytes_max);
+            answer = too_long("value", errors::ValueTooLarge, limits.value_bytes_max);
     }
     return answer;
 }

@@ -39,8 +39,7 @@ struct TestCopy {
 
     // Adds the cells that a write has changed to `changes`.
     kv::Reply run(const kv::Command& command) {
-        if (const auto refusal = refusal_of(command))
-            return {kv::Reply::Kind::Error, 0, Bytes::copy(*refusal), {}};
+        if (const auto refusal = refusal_of(command)) return *refusal;
         Order order{command.is_write() ? Verb::Write : Verb::Read, {encode(command)}};
         order.rules = rules;
         order.rules.has_read = has_read;

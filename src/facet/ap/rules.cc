@@ -20,20 +20,24 @@ bool has_version(const kv::Command& command) {
            batch[0].keys == batch[1].keys && batch[0].database == batch[1].database;
 }
 
-std::string needs_coordination(std::string_view reason) {
-    return "COORDINATION nothing was done: this keyspace has the mode ap, and the command needs "
-           "coordination: " +
-           std::string(reason) + ". Keep such keys in a keyspace of the mode cp";
+kv::Reply needs_coordination(std::string_view reason) {
+    return kv::error_of(
+        "COORDINATION nothing was done: this keyspace has the mode ap, and the command needs "
+        "coordination: " +
+            std::string(reason) + ". Keep such keys in a keyspace of the mode cp",
+        errors::Plain);
 }
 
-std::optional<std::string> excess_of(const kv::Command& command) {
-    const auto too_large = [](const char* what, size_t most, const char* limit) {
-        return "ERR in a keyspace of the mode ap, " + std::string(what) + " at most " +
-               std::to_string(most) + " (" + limit + ")";
+std::optional<kv::Reply> excess_of(const kv::Command& command) {
+    const auto too_large = [](const char* what, size_t most, const char* limit,
+                              errors::Kind kind = errors::ValueTooLarge) {
+        return kv::error_of("ERR in a keyspace of the mode ap, " + std::string(what) + " at most " +
+                                std::to_string(most) + " (" + limit + ")",
+                            kind);
     };
     if (command.op == Op::Call && command.values.size() > kWriteArgumentsMax)
         return too_large("the number of a write's arguments is", kWriteArgumentsMax,
-                         "ap-command-arguments-max");
+                         "ap-command-arguments-max", errors::OverLimit);
     size_t bytes = 0;
     for (const Bytes& value : command.values) {
         // The key is stored again with each value, so its size counts once per value.
@@ -73,7 +77,7 @@ std::string_view name_of(const kv::Command& command) {
     return row ? row->name : "";
 }
 
-std::optional<std::string> refusal_of(const kv::Command& whole) {
+std::optional<kv::Reply> refusal_of(const kv::Command& whole) {
     const kv::Command& command = main_of(whole);
     const auto because = [](Effect effect) {
         return needs_coordination(crdt::row_of(effect).reason);

@@ -5,13 +5,14 @@
 #include <string>
 
 #include "core/store/op.h"
+#include "core/store/reply/reply.h"
 #include "facet/ap/ids.h"
 #include "facet/ap/limits.def"
 
 namespace asterias::ap {
 
 // Returns an error if a command on named keys needs coordination or exceeds a limit.
-std::optional<std::string> refusal_of(const kv::Command& command);
+std::optional<kv::Reply> refusal_of(const kv::Command& command);
 
 // Unwraps a command that an HTTP request has batched with a read of its key's version.
 const kv::Command& main_of(const kv::Command& command);

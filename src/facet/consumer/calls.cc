@@ -8,43 +8,50 @@ namespace asterias::consumer {
 namespace {
 
 // The error texts, in the order of the enum Refusal.
-constexpr std::string_view kRefusalTexts[] = {
-    "ERR this call on consumer groups is malformed",
-    "ERR the name of a consumer group has 1 to 32767 bytes (consumer-name-bytes-max), and no zero "
-    "byte",
-    "ERR a name has 1 to 32767 bytes (consumer-name-bytes-max) and no zero byte, and a partition "
-    "is not negative",
-    "ERR a session lasts from 1000 to 1800000 ms (group-session-ms-min, group-session-ms-max)",
-    "CONFLICT the members of a group need a protocol in common, and have at most 64 protocols "
-    "(group-protocols-max)",
-    "NOTFOUND the group has no such member; join it again",
-    "CONFLICT another member has taken this instance ID",
-    "CONFLICT the group has begun another generation; join it again",
-    "CONFLICT the group is dividing its partitions anew; join it again",
-    "CONFLICT the member has another epoch; give up all partitions and join again",
-    "CONFLICT the member has another epoch; send a heartbeat and try again",
-    "CONFLICT the member with this instance ID has not left the group",
-    "CONFLICT the group's members are not plain consumers, so it cannot change its protocol "
-    "while they run",
-    "ERR the topics of a group have at most 500000 partitions (group-partitions-max)",
-    "ERR the interval of heartbeats must be shorter than the session",
-    "ERR a group has at most 32768 members (consumer-members-max), and 8388608 bytes each of "
-    "subscriptions and of assignments (group-bytes-max)",
-    "ERR there are already 100000 consumer groups or transactional IDs",
-    "NOTFOUND there is no consumer group with this name",
-    "CONFLICT the consumer group has members or an open transaction; stop its clients first",
-    "ERR a commit has at most 4096 offsets (commit-offsets-max); use several",
-    "ERR the metadata of an offset has at most 32767 bytes",
-    "CONFLICT the group has committed another offset than the expected one; read it again",
-    "ERR the timeout of a transaction is from 1 to 900000 ms (transaction-timeout-ms-max)",
-    "OOM there is no room for a new consumer group or transactional ID",
-    "NOTFOUND the transactional ID does not have this producer",
-    "CONFLICT the transactional ID has begun a later epoch",
-    "CONFLICT the producer has used a later connection",
-    "CONFLICT the last transaction is not complete yet",
-    "CONFLICT no transaction is open, or it has ended in the other way",
-    "ERR a transaction has at most 12582912 bytes of partitions and offsets "
-    "(transaction-state-bytes-max)",
+constexpr errors::Text kRefusalTexts[] = {
+    {"ERR this call on consumer groups is malformed"},
+    {"ERR the name of a consumer group has 1 to 32767 bytes (consumer-name-bytes-max), and no zero "
+     "byte",
+     errors::OverLimit},
+    {"ERR a name has 1 to 32767 bytes (consumer-name-bytes-max) and no zero byte, and a partition "
+     "is not negative",
+     errors::OverLimit},
+    {"ERR a session lasts from 1000 to 1800000 ms (group-session-ms-min, group-session-ms-max)",
+     errors::OverLimit},
+    {"CONFLICT the members of a group need a protocol in common, and have at most 64 protocols "
+     "(group-protocols-max)"},
+    {"NOTFOUND the group has no such member; join it again"},
+    {"CONFLICT another member has taken this instance ID"},
+    {"CONFLICT the group has begun another generation; join it again"},
+    {"CONFLICT the group is dividing its partitions anew; join it again"},
+    {"CONFLICT the member has another epoch; give up all partitions and join again"},
+    {"CONFLICT the member has another epoch; send a heartbeat and try again"},
+    {"CONFLICT the member with this instance ID has not left the group"},
+    {"CONFLICT the group's members are not plain consumers, so it cannot change its protocol "
+     "while they run"},
+    {"ERR the topics of a group have at most 500000 partitions (group-partitions-max)",
+     errors::OverLimit},
+    {"ERR the interval of heartbeats must be shorter than the session"},
+    {"ERR a group has at most 32768 members (consumer-members-max), and 8388608 bytes each of "
+     "subscriptions and of assignments (group-bytes-max)",
+     errors::OverLimit},
+    {"ERR there are already 100000 consumer groups or transactional IDs"},
+    {"NOTFOUND there is no consumer group with this name"},
+    {"CONFLICT the consumer group has members or an open transaction; stop its clients first"},
+    {"ERR a commit has at most 4096 offsets (commit-offsets-max); use several", errors::OverLimit},
+    {"ERR the metadata of an offset has at most 32767 bytes"},
+    {"CONFLICT the group has committed another offset than the expected one; read it again"},
+    {"ERR the timeout of a transaction is from 1 to 900000 ms (transaction-timeout-ms-max)",
+     errors::OverLimit},
+    {"OOM there is no room for a new consumer group or transactional ID"},
+    {"NOTFOUND the transactional ID does not have this producer"},
+    {"CONFLICT the transactional ID has begun a later epoch"},
+    {"CONFLICT the producer has used a later connection"},
+    {"CONFLICT the last transaction is not complete yet"},
+    {"CONFLICT no transaction is open, or it has ended in the other way"},
+    {"ERR a transaction has at most 12582912 bytes of partitions and offsets "
+     "(transaction-state-bytes-max)",
+     errors::OverLimit},
 };
 static_assert(std::size(kRefusalTexts) == std::to_underlying(Refusal::TransactionTooLarge) + 1);
 

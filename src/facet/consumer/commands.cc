@@ -122,12 +122,14 @@ kv::Reply on_lease_end(kv::Run& run) {
 
 // Version 0.2 refuses longer names, and its gateways know these two refusals only by their texts.
 constexpr size_t kOldNameBytesMax = 255;
-constexpr std::string_view kOldInvalidGroup =
+constexpr errors::Text kOldInvalidGroup{
     "ERR the name of a consumer group has 1 to 255 bytes (consumer-name-bytes-max), and no zero "
-    "byte";
-constexpr std::string_view kOldInvalidRequest =
+    "byte",
+    errors::OverLimit};
+constexpr errors::Text kOldInvalidRequest{
     "ERR a name has 1 to 255 bytes (consumer-name-bytes-max) and no zero byte, and a partition is "
-    "not negative";
+    "not negative",
+    errors::OverLimit};
 
 // Returns the refusal of a request that would store a name which version 0.2 does not serve.
 std::optional<Refusal> check_old_names(const kv::Run& run) {

@@ -31,6 +31,9 @@ struct Translated {
 };
 struct Refused {
     std::string text;  // a whole error reply; nothing was done
+    errors::Kind kind = errors::None;
+
+    Reply reply() const { return Reply::error(Bytes::copy(text), kind); }
 };
 
 // In bytes, of each key and value; beyond them Refused names the option.

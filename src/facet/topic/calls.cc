@@ -106,11 +106,11 @@ std::string lost_partition(const Partition& partition, kv::Facet group) {
            "records of the other partitions, and then delete the topic and create it again";
 }
 
-std::optional<std::string> error_in(const kv::Reply& reply) {
-    if (reply.kind == kv::Reply::Kind::Error) return reply.text.str();
+const kv::Reply* error_in(const kv::Reply& reply) {
+    if (reply.kind == kv::Reply::Kind::Error) return &reply;
     for (const kv::Reply& item : reply.items)
-        if (item.kind == kv::Reply::Kind::Error) return item.text.str();
-    return std::nullopt;
+        if (item.kind == kv::Reply::Kind::Error) return &item;
+    return nullptr;
 }
 
 void Listing::after_decoding() {

@@ -164,8 +164,8 @@ kv::Command command_of(const Change& change);
 kv::Command deletion_of_unlisted(const std::string& name, const std::vector<kv::Facet>& groups);
 // Returns the error for a partition whose Raft group does not know the topic.
 std::string lost_partition(const Partition& partition, kv::Facet group);
-// Returns the error in the reply to a Change, or nullopt if the change succeeded.
-std::optional<std::string> error_in(const kv::Reply& reply);
+// Returns the error in the reply to a Change, or null if the change succeeded.
+const kv::Reply* error_in(const kv::Reply& reply);
 
 // Lists topics, and is answered with a Listing. A log group returns only the names and IDs of the
 // topics that have partitions in that group.

@@ -199,7 +199,8 @@ Reply append_batches(Logs& logs, const Appended& request) {
         if (request.is_all_or_nothing && position.refusal != Refusal::None)
             return kv::error_of(
                 (position.refusal == Refusal::UnknownPartition ? "NOTFOUND " : "ERR ") +
-                std::string(describe(position.refusal)));
+                    std::string(describe(position.refusal)),
+                position.refusal == Refusal::TooLarge ? errors::ValueTooLarge : errors::Plain);
     }
     return kv::reply_for(answer);
 }

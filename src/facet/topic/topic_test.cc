@@ -477,8 +477,10 @@ TEST_F(TopicSetting, CompactionSparesTheUnfinishedSegment) {
 TEST_F(TopicSetting, AChangeThatHasMissedNewDefaultsIsRefused) {
     const Defaults defaults{.version = 1, .of_topics = {{"retention.ms", "1000"}}};
     const kv::Command setting = command_of(kv::Facet::Topics, SetDefaults{0, defaults});
-    EXPECT_EQ(error_in(run(setting)), std::nullopt);
-    EXPECT_EQ(error_in(run(setting)), kChangedMeanwhile);
+    EXPECT_EQ(error_in(run(setting)), nullptr);
+    const kv::Reply again = run(setting);
+    ASSERT_NE(error_in(again), nullptr);
+    EXPECT_EQ(error_in(again)->text.view(), kChangedMeanwhile);
     const Topic wanted{.name = "t", .id = 1, .inherited = defaults.inherited_by(nullptr)};
     EXPECT_EQ(change({.after = wanted}), kChangedMeanwhile);
     EXPECT_EQ(change({.after = wanted, .defaults_version = 1}), std::nullopt);

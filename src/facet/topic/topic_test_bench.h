@@ -23,7 +23,8 @@ struct Bench {
     }
     std::optional<std::string> change(const Change& change) {
         for (const kv::Command& part : command_of(change).batch)
-            if (auto error = error_in(run(part))) return error;
+            if (const kv::Reply reply = run(part); const auto* error = error_in(reply))
+                return error->text.str();
         topic = change.after;
         return std::nullopt;
     }

@@ -254,25 +254,27 @@ port::Task<> Coordinator::keep_up(GroupId copy) {
     has_new_views_ = true;  // the site may take writes again
 }
 
-void Coordinator::refuse(execute::Completion done, std::string_view error, errors::Kind kind) {
-    shard_.post([done = std::move(done), text = Bytes::copy(error), kind]() mutable {
-        done({Reply::error(std::move(text), kind), {}});
+void Coordinator::refuse(execute::Completion done, Reply error) {
+    shard_.post([done = std::move(done), reply = std::move(error)]() mutable {
+        done({std::move(reply), {}});
     });
 }
 
 void Coordinator::run(execute::Request request, execute::Completion done) {
     kv::Command& command = request.command;
     const ViewPtr view = view_of(command.keyspace);
-    if (!view || links_.is_closed()) return refuse(std::move(done), execute::kKeyspaceChanged);
+    if (!view || links_.is_closed())
+        return refuse(std::move(done), Reply::error(execute::kKeyspaceChanged));
     if (command.on_all_keys() || command.for_group())
         return scope_.spawn("ap.all_keys",
                             serve_all_keys(view, std::move(request), std::move(done)));
-    if (command.keys.size() > kv::kKeysMax) return refuse(std::move(done), kv::kTooManyKeys);
-    auto refusal = refusal_of(command);
-    if (!refusal) refusal = refusal_of(*view, command, request.demand);
-    if (refusal) return refuse(std::move(done), *refusal);
+    if (command.keys.size() > kv::kKeysMax)
+        return refuse(std::move(done), Reply::error(kv::kTooManyKeys));
+    if (const auto refusal = refusal_of(command)) return refuse(std::move(done), *refusal);
+    if (const auto text = refusal_of(*view, command, request.demand))
+        return refuse(std::move(done), Reply::error(Bytes::copy(*text), errors::Plain));
     if (chains_.size() + command.keys.size() > kChainsMax)
-        return refuse(std::move(done), execute::kBusy, execute::kBusy.kind);
+        return refuse(std::move(done), Reply::error(execute::kBusy));
     if (command.keys.size() > 1 || command.op == kv::Op::MSet)
         return split(std::move(request), std::move(done));
     const KeyspaceId keyspace = command.keyspace;
@@ -312,7 +314,7 @@ port::Task<> Coordinator::drive(KeyspaceId keyspace, Chains::iterator chain) {
             co_await quorums_.advance(std::move(view), chain->first.second, queue);
             continue;
         }
-        refuse(std::move(queue.front().done), execute::kKeyspaceChanged);
+        refuse(std::move(queue.front().done), Reply::error(execute::kKeyspaceChanged));
         queue.pop_front();
     }
     chains_.erase(chain);

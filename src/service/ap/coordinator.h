@@ -51,7 +51,7 @@ public:
 private:
     using Chains = std::map<std::pair<execute::StreamId, Bytes>, Operations>;
 
-    void refuse(execute::Completion done, std::string_view error, errors::Kind kind = errors::None);
+    void refuse(execute::Completion done, kv::Reply error);
     void add(KeyspaceId keyspace, execute::StreamId stream, Operation operation);
     void split(execute::Request request, execute::Completion done);
     port::Task<> drive(KeyspaceId keyspace, Chains::iterator chain);

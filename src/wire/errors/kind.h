@@ -88,7 +88,7 @@ using enum Kind;
 
 // The constant text of an error, with its specific kind.
 struct Text : std::string_view {
-    Kind kind;
+    Kind kind = Plain;
 };
 
 }  // namespace asterias::errors

@@ -74,7 +74,8 @@ TEST(ErrorKinds, AStoredErrorGetsTheSameKindFromItsPhrase) {
     for (const Text error :
          {execute::kTryAgain, execute::kBusy, execute::kBusyMemory, execute::kBusyLeader,
           execute::kDiskFull, execute::kMoved, execute::kMovedForGood, kv::kLeavesGroup,
-          kv::kMayNotLeaveYet, kv::kNotReleased}) {
+          kv::kMayNotLeaveYet, kv::kNotReleased, kv::kReplyTooLong, kv::kEffectsTooLong,
+          kv::kTooManyKeys}) {
         wire::Writer out;
         kv::encode(out, kv::Reply::error(error));
         wire::Reader in(out.take());

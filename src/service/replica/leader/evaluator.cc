@@ -26,8 +26,9 @@ constexpr size_t kEntryHeadBytes = 64;         // of an entry without commands
 constexpr size_t kRemovalsMax = 256, kRemovalBytesMax = 64 * 1024;
 constexpr size_t kIntentBytesMax = 4 * 1024 * 1024;  // beside the effects in it
 constexpr size_t kHeldKeysMax = 64;                  // that a removal is compared with
-constexpr std::string_view kTooManyRecords =
-    "ERR this command stores more than 262144 records (effects-records-max); use several";
+constexpr errors::Text kTooManyRecords{
+    "ERR this command stores more than 262144 records (effects-records-max); use several",
+    errors::WorkTooLarge};
 constexpr std::string_view kBeyondShare =
     "TRYAGAIN nothing was done: the long commands of this application have used up its share of "
     "the keyspace's time (application-time-credit). Send fewer of them at once";
