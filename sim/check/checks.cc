@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "sim/check/atomic.h"
 #include "sim/check/linearizable.h"
-#include "sim/check/order.h"
 #include "sim/check/queues.h"
 #include "sim/check/transactions/bank.h"
 #include "sim/check/transactions/serializable.h"

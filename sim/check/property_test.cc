@@ -8,7 +8,6 @@
 #include "base/prng.h"
 #include "sim/check/atomic.h"
 #include "sim/check/linearizable.h"
-#include "sim/check/order.h"
 
 namespace asterias::sim {
 namespace {

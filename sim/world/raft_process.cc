@@ -13,7 +13,7 @@
 #include "edge/http/door.h"
 #include "edge/site/link.h"
 #include "edge/site/route.h"
-#include "facet/ap/copy.h"
+#include "facet/ap/key.h"
 #include "service/backup/service.h"
 #include "service/cluster/membership/replica_change.h"
 #include "service/replica/apply/state.h"

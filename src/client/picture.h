@@ -3,17 +3,56 @@
 #pragma once
 
 #include <chrono>
+#include <condition_variable>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
+#include <thread>
 #include <vector>
 
-#include "client/probe.h"
+#include "client/client.h"
 #include "wire/admin/status.h"
 
 namespace asterias::app {
+
+// What a client of one node meets: ten reads a second through its Redis door, timed. A read is
+// linearizable, so it needs the leader and a majority: what it waits for, every client waits for.
+// Threading: a thread of its own; take() from any.
+class Probe {
+public:
+    struct Seen {
+        size_t reads = 0;                    // since the last take()
+        uint64_t median_us = 0, max_us = 0;  // of those
+        std::optional<uint64_t> gap_ms;      // longest time without an answer, since the first one
+        std::string trouble;                 // why there is none now; empty: there is
+    };
+
+    Probe(port::Address door, Access access);
+    ~Probe();
+    Seen take();
+
+private:
+    using Clock = std::chrono::steady_clock;
+    void run();
+    // False: asking again would not help.
+    bool read_once();
+    void failed(const std::string& why);
+
+    const port::Address door_;
+    const Access access_;
+    std::optional<RespClient> client_;
+    std::mutex mutex_;
+    std::condition_variable stopping_;
+    bool stop_ = false;
+    std::vector<uint64_t> micros_;
+    std::optional<Clock::time_point> answered_;
+    uint64_t gap_ms_ = 0;
+    std::string trouble_ = "no answer yet";
+    std::thread thread_;  // last: it uses the others
+};
 
 struct Picture {
     struct Node {

@@ -4,8 +4,8 @@
 
 #include "base/checksum/crc32c.h"
 #include "base/prng.h"
-#include "journal/batch.h"
 #include "journal/replay.h"
+#include "journal/writer.h"
 
 namespace asterias::journal::record_test {
 namespace {

@@ -10,11 +10,11 @@
 
 #include "base/log.h"
 #include "base/result.h"
-#include "journal/chain.h"
 #include "journal/hold.h"
 #include "journal/journal.h"
 #include "journal/places.h"
 #include "journal/record.h"
+#include "journal/replay.h"
 #include "journal/retention.h"
 #include "port/disk.h"
 #include "port/task.h"

@@ -1,18 +1,381 @@
 #include "sim/world/modes/trial.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 
 #include "base/check.h"
 #include "core/store/calls.h"
 #include "sim/world/files/file_trial.h"
 #include "sim/world/modes/ap_trial.h"
-#include "sim/world/modes/async_trial.h"
-#include "sim/world/modes/counter_trials.h"
+#include "sim/world/stream/restored.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::sim {
 namespace {
+
+// Two trials on one counter. Its value numbers the writes, so the value of a read says exactly
+// which acknowledged writes the read has missed.
+
+// 1. No two increments get one value, and each gets a higher one than was known when it began.
+// 2. A read lacks no more than its evidence admits, and the evidence admits no more than was
+//    chosen. A read without a bound lacks nothing, not even a value that another read has seen.
+// 3. A read with a token lacks nothing that its session has written or read.
+class CounterTrial : public Trial {
+protected:
+    struct Session {
+        dial::Token token;
+        int64_t newest = 0;
+    };
+    using Trial::Trial;
+
+    // `acknowledged` is called only after a success. A session outlives the trial's commands.
+    void increment(Session* session, std::function<void(const execute::Evidence&)> acknowledged);
+    void read(uint32_t machine, dial::Choice choice, Session* session);
+    std::string read_last();
+
+private:
+    void note(Session* session, int64_t value, const execute::Evidence& evidence);
+    uint64_t missed(int64_t value, Duration before) const;
+
+    std::map<int64_t, Duration> acknowledged_;  // by value
+    int64_t newest_ = 0;                        // in any reply that had no bound
+    int64_t possible_ = 0;                      // increments that were not refused
+    NodeId leader_;                             // of the latest increment
+};
+
+// Many reads with ages, lags and tokens, in the mode `cp`.
+class BoundedTrial final : public CounterTrial {
+public:
+    BoundedTrial(Cluster& cluster, const WorldSpec& world)
+        : CounterTrial(cluster, world, milliseconds(10)) {}
+
+private:
+    node::KeyspaceChange creation() const override { return {}; }
+    void step() override;
+    std::string conclude() override { return read_last(); }
+
+    std::array<Session, 4> sessions_;
+};
+
+// An acknowledged write is on the disk of every copy that is not excused. Halfway through the
+// faults one copy is switched off. Later it is excused, and then writes have to go on without it.
+class SyncTrial final : public CounterTrial {
+public:
+    SyncTrial(Cluster& cluster, const WorldSpec& world)
+        : CounterTrial(cluster, world, milliseconds(40)) {}
+
+private:
+    node::KeyspaceChange creation() const override { return {.mode = dial::Mode::Sync}; }
+    void step() override;
+    std::string conclude() override;
+
+    void write();
+    void excuse(std::vector<NodeId> nodes);
+    std::vector<uint32_t> copies() const;
+
+    Duration loss_at_ = kNever;
+    std::optional<uint32_t> lost_;
+    bool may_be_excused_ = false;
+    Duration last_written_{};  // when the latest acknowledged write began
+};
+
+constexpr std::string_view kTrialCounter = "counter";
+constexpr size_t kReadsOfStep = 32;
+constexpr Duration kExcusedAfter = seconds(3);
+
+void CounterTrial::note(Session* session, int64_t value, const execute::Evidence& evidence) {
+    if (value > possible_)
+        breach("the counter is " + std::to_string(value) + " after " + std::to_string(possible_) +
+               " increments");
+    if (!evidence.is_bounded) newest_ = std::max(newest_, value);
+    if (!session) return;
+    session->newest = std::max(session->newest, value);
+    session->token.note({evidence.group, evidence.index});
+}
+
+void CounterTrial::increment(Session* session,
+                             std::function<void(const execute::Evidence&)> acknowledged) {
+    ++possible_;
+    ask(any_running(), command(kv::Op::IncrBy, kTrialCounter, 1), {},
+        [this, session, acknowledged = std::move(acknowledged), known = newest_](
+            const execute::Outcome& outcome, Fate fate) {
+            possible_ -= fate == Fate::Refused;
+            if (fate != Fate::Done) return;
+            const int64_t value = outcome.reply.integer;
+            if (!acknowledged_.emplace(value, now()).second || value <= known)
+                breach("an increment has answered " + std::to_string(value) +
+                       ", which the counter had reached before");
+            leader_ = outcome.evidence.leader;
+            note(session, value, outcome.evidence);
+            if (acknowledged) acknowledged(outcome.evidence);
+        });
+}
+
+uint64_t CounterTrial::missed(int64_t value, Duration before) const {
+    return std::count_if(acknowledged_.upper_bound(value), acknowledged_.end(),
+                         [before](const auto& write) { return write.second < before; });
+}
+
+void CounterTrial::read(uint32_t machine, dial::Choice choice, Session* session) {
+    execute::Wish wish{choice};
+    if (session) wish.token = session->token;
+    const uint32_t age_ms = choice.age_ms.value_or(choice.lag || session ? dial::kUsualAgeMs : 0);
+    const auto judge = [this, machine, session, age_ms, lag = choice.lag.value_or(0), begun = now(),
+                        known = newest_, own = session ? session->newest : 0](
+                           const execute::Outcome& outcome, Fate fate) {
+        if (fate != Fate::Done) return;
+        const execute::Evidence& evidence = outcome.evidence;
+        const int64_t value = number_in(outcome.reply);
+        const auto accuse = [&](const std::string& text) {
+            breach("a read through " + name_of(machine) + " at " + time_text(begun) + " saw " +
+                   std::to_string(value) + ", with the age " + std::to_string(evidence.age_ms) +
+                   " ms and the lag " + std::to_string(evidence.lag) + ", but " + text);
+        };
+        if (evidence.age_ms > age_ms || evidence.lag > lag) accuse("less was chosen");
+        if (value < own) accuse("its token stands for " + std::to_string(own));
+        if ((!evidence.is_bounded || age_ms == 0) && value < known)
+            accuse("it is linearizable, and " + std::to_string(known) + " was known");
+        const uint64_t lacking = missed(value, begun - milliseconds(evidence.age_ms));
+        if (lacking > evidence.lag)
+            accuse("it lacks " + std::to_string(lacking) + " writes of that age");
+        if (age_ms > 0) count("bounded.reads");
+        if (evidence.is_bounded) {
+            const bool follows = evidence.leader != leader_;
+            count(follows ? "bounded.by_follower" : "bounded.by_leader");
+            count("bounded.stale", value < known);
+            count("bounded.with_lag", lacking > 0);
+        }
+        note(session, value, evidence);
+    };
+    ask(machine, command(kv::Op::Get, kTrialCounter), std::move(wish), judge);
+}
+
+std::string CounterTrial::read_last() {
+    const int64_t known = newest_;
+    const auto last = read_all({command(kv::Op::Get, kTrialCounter)});
+    if (!last) return "the counter cannot be read";
+    const int64_t value = number_in(last->front());
+    if (value < known || value > possible_)
+        breach("the counter ends at " + std::to_string(value) + ", and not between " +
+               std::to_string(known) + " and " + std::to_string(possible_));
+    return {};
+}
+
+void BoundedTrial::step() {
+    static constexpr uint32_t kAges[] = {10, 40, 100, 100, 300, 300, 1000, 3000};
+    static constexpr uint32_t kLags[] = {1, 3, 20};
+    const auto any_session = [this] { return &sessions_[prng_.below(sessions_.size())]; };
+    increment(any_session(), {});
+    const std::vector<uint32_t> machines = running();
+    for (size_t i = 0; i < kReadsOfStep; ++i) {
+        dial::Choice choice;
+        if (prng_.chance(0.9)) choice.age_ms = kAges[prng_.below(std::size(kAges))];
+        if (prng_.chance(0.4)) choice.lag = kLags[prng_.below(std::size(kLags))];
+        read(machines[prng_.below(machines.size())], choice,
+             prng_.chance(0.15) ? any_session() : nullptr);
+    }
+}
+
+// ------------------------------------------------------------------------------- the mode sync
+
+std::vector<uint32_t> SyncTrial::copies() const {
+    const raft::Membership members = cluster_.committed(group_);
+    std::vector<uint32_t> machines;
+    for (uint32_t i = 0; i < cluster_.machines().size(); ++i)
+        if (members.on(cluster_.node_of(i))) machines.push_back(i);
+    return machines;
+}
+
+void SyncTrial::write() {
+    std::map<uint32_t, uint64_t> down;  // with their boots
+    for (const uint32_t machine : copies())
+        if (!cluster_.process(machine)) down[machine] = cluster_.machines()[machine]->boots;
+    increment(nullptr, [this, down, begun = now()](const execute::Evidence& evidence) {
+        last_written_ = std::max(last_written_, begun);
+        for (const uint32_t machine : copies()) {
+            if (may_be_excused_ && machine == lost_) continue;
+            const auto replica = replica_on(machine);
+            const bool stayed_down =
+                down.contains(machine) && down.at(machine) == cluster_.machines()[machine]->boots;
+            if (stayed_down || (replica && replica->durable < evidence.index))
+                breach("entry " + to_string(evidence.index) + " was acknowledged, and is not on " +
+                       "the disk of " + name_of(machine));
+        }
+    });
+}
+
+void SyncTrial::excuse(std::vector<NodeId> nodes) {
+    may_be_excused_ = true;
+    order({.what = node::KeyspaceChange::What::Set, .excused = std::move(nodes)});
+}
+
+void SyncTrial::step() {
+    if (loss_at_ == kNever) loss_at_ = now() + world_.duration / 2;
+    write();
+    read(any_running(), {}, nullptr);
+    if (const auto all = copies(); !lost_ && now() >= loss_at_ && !all.empty()) {
+        lost_ = all[prng_.below(all.size())];
+        cluster_.say("operator: " + name_of(*lost_) + " is switched off");
+        cluster_.switch_off(*lost_);
+    }
+    if (lost_ && now() >= loss_at_ + kExcusedAfter) excuse({cluster_.node_of(*lost_)});
+}
+
+std::string SyncTrial::conclude() {
+    const auto goes_on = [this](const std::vector<NodeId>& excused, const char* failure) {
+        return within(world_.liveness, [&, since = now()]() -> std::string {
+            if (running().empty()) return failure;
+            const auto keyspace = keyspace_on(any_running());
+            if (keyspace && keyspace->settings.terms.excused != excused)
+                excuse(excused);
+            else if (last_written_ > since)
+                return {};
+            write();
+            return failure;
+        });
+    };
+    if (!lost_) return read_last();
+    std::string missing = goes_on({cluster_.node_of(*lost_)}, "an excused copy still stops writes");
+    if (missing.empty()) count("sync.went_on");
+    cluster_.switch_on(*lost_);
+    if (missing.empty()) missing = goes_on({}, "writes do not go on with all copies");
+    return missing.empty() ? read_last() : missing;
+}
+
+// Each write adds a new member to one set in the mode `async`.
+//
+// 1. An acknowledged write is lost only if another node has led since, and a failover is reported.
+// 2. The writes that one leadership loses lie within the bound on the lag.
+// 3. A refused write has no effect.
+// 4. A restored moment has no write that was lost, or that began after its time. It has all others
+//    that were acknowledged.
+class AsyncTrial final : public Trial {
+public:
+    AsyncTrial(Cluster& cluster, const WorldSpec& world)
+        : Trial(cluster, world, milliseconds(25)),
+          lag_ms_(static_cast<uint32_t>(prng_.between(50, 600))) {}
+
+    void inspect(const Restored& moment, Duration earliest, Duration latest) override;
+
+private:
+    struct Write {
+        Duration begun, ended = kNever;
+        Fate fate = Fate::Unknown;
+        NodeId leader{};
+        Term term{};
+    };
+
+    node::KeyspaceChange creation() const override {
+        return {.mode = dial::Mode::Async, .lag_ms = lag_ms_};
+    }
+    void step() override;
+    std::string conclude() override;
+
+    void look_for_reports();
+    // They are of one term, in the order in which they began.
+    void judge_loss(const std::vector<Write>& lost);
+
+    void judge_moments(const std::vector<bool>& is_there);
+
+    const uint32_t lag_ms_;
+    std::vector<std::pair<Duration, std::set<size_t>>> moments_;  // their earliest time and members
+    std::vector<Write> writes_;                                   // by member
+    std::map<NodeId, Term> last_reports_;       // in which each node has reported a failover
+    std::map<uint32_t, WallTime> reported_at_;  // by machine
+};
+
+void AsyncTrial::step() {
+    const size_t member = writes_.size();
+    writes_.push_back({now()});
+    ask(any_running(), call("sadd", "members", {std::to_string(member)}), {},
+        [this, member](const execute::Outcome& outcome, Fate fate) {
+            writes_[member] = {writes_[member].begun, now(), fate, outcome.evidence.leader,
+                               outcome.evidence.term};
+        });
+    if (member % 2 == 0) look_for_reports();
+}
+
+// A report counts for the term in which it is first seen.
+void AsyncTrial::look_for_reports() {
+    for (const uint32_t machine : running()) {
+        const auto replica = replica_on(machine);
+        if (!replica || !replica->took_over) continue;
+        if (std::exchange(reported_at_[machine], *replica->took_over) != *replica->took_over)
+            last_reports_[cluster_.node_of(machine)] = replica->term;
+    }
+}
+
+void AsyncTrial::judge_loss(const std::vector<Write>& lost) {
+    const Write& first = *std::ranges::min_element(lost, {}, &Write::ended);
+    const std::string what = std::to_string(lost.size()) + " writes that node " +
+                             to_string(first.leader) + " acknowledged in term " +
+                             to_string(first.term) + " are lost";
+    count("async.lost", lost.size());
+    bool is_reported = false, has_other_led = false;
+    for (const auto& [node, term] : last_reports_) {
+        is_reported |= term > first.term;
+        has_other_led |= term > first.term && node != first.leader;
+    }
+    for (const Lead& lead : cluster_.timeline().leads)
+        has_other_led |= lead.group == group_ && lead.term > first.term &&
+                         cluster_.node_of(lead.node) != first.leader;
+    if (!has_other_led) breach(what + ", and no other node has led since");
+    if (!is_reported) breach(what + ", and no failover was reported");
+    // The leader took the first before its reply came, and answered the last after it was sent.
+    const Duration span = lost.back().begun - first.ended;
+    if (span > milliseconds(lag_ms_ + lag_ms_ / 50))
+        breach(what + ": they span " + time_text(span) + ", and the bound on the lag is " +
+               std::to_string(lag_ms_) + " ms");
+}
+
+void AsyncTrial::inspect(const Restored& moment, Duration earliest, Duration latest) {
+    std::set<size_t>& members = moments_.emplace_back(earliest, std::set<size_t>()).second;
+    const kv::Reply reply = moment.read(call("smembers", "members"));
+    for (const kv::Reply& member : reply.items)
+        members.insert(static_cast<size_t>(number_in(member)));
+    if (!members.empty() && writes_.at(*members.rbegin()).begun > latest)
+        breach("the moment before " + time_text(latest) + " has the later member " +
+               std::to_string(*members.rbegin()));
+}
+
+void AsyncTrial::judge_moments(const std::vector<bool>& is_there) {
+    for (const auto& [earliest, members] : moments_)
+        for (size_t member = 0; member < writes_.size(); ++member) {
+            const Write& write = writes_[member];
+            const bool is_due = write.fate == Fate::Done && write.ended < earliest;
+            if (members.contains(member) ? is_there[member] : !(is_there[member] && is_due))
+                continue;
+            return breach("the moment after " + time_text(earliest) +
+                          (is_there[member] ? " lacks the member " : " has the lost member ") +
+                          std::to_string(member));
+        }
+}
+
+std::string AsyncTrial::conclude() {
+    std::string missing = within(world_.liveness, [this] {
+        look_for_reports();
+        const std::string open = unanswered();
+        return open.empty() ? cluster_.settled(cluster_.founders()) : open;
+    });
+    if (!missing.empty()) return missing;
+    const auto last = read_all({call("smembers", "members")});
+    if (!last) return "the set cannot be read";
+    std::vector<bool> is_there(writes_.size());
+    for (const kv::Reply& member : last->front().items)
+        is_there.at(static_cast<size_t>(number_in(member))) = true;
+    std::map<Term, std::vector<Write>> lost;
+    for (size_t member = 0; member < writes_.size(); ++member) {
+        const Write& write = writes_[member];
+        if (write.fate == Fate::Refused && is_there[member])
+            breach("member " + std::to_string(member) + " was refused, and is in the set");
+        if (write.fate == Fate::Done && !is_there[member]) lost[write.term].push_back(write);
+    }
+    for (const auto& [term, writes] : lost)
+        judge_loss(writes);
+    judge_moments(is_there);
+    return {};
+}
 
 constexpr size_t kTrialBreachesMax = 8;
 constexpr uint64_t kTrialStreams = uint64_t{1} << 60;  // above the stream ids of connections

@@ -10,7 +10,9 @@
 
 #include "core/backup/layout.h"
 #include "core/backup/progress.h"
+#include "core/catalogue/catalogue.h"
 #include "core/store/evaluation.h"
+#include "core/stream/types.h"
 
 namespace asterias::backup {
 
@@ -116,5 +118,12 @@ public:
 private:
     std::map<GroupId, Track> tracks_;
 };
+
+// Tells changes of data from the entries that an idle cluster keeps writing. The answer only
+// decides how soon a segment is stored. Threading: pure functions.
+
+// Returns false for heartbeats, for keyspaces that no restore brings back, and for `system`, whose
+// other changes show in the generation of a moment.
+bool changes_data(const catalogue::Catalogue& catalogue, const stream::Run& run);
 
 }  // namespace asterias::backup

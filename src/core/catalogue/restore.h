@@ -51,7 +51,7 @@ inline constexpr std::string_view kRestoring =
     "was interrupted, run it again";
 
 // The step of a restore that fills a keyspace of the mode `ap`. It goes to the ring
-// (service/ap/backup.h), while the steps of restore.h go to the keyspace's own group.
+// (service/ap), while the steps of restore.h go to the keyspace's own group.
 
 // This byte takes the place of RestoreStep::What, and is followed by the items.
 inline constexpr char kRingLoad = 7;

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "base/hash.h"
-#include "core/swarm/messages.h"
+#include "core/swarm/exchange.h"
 
 namespace asterias::swarm {
 

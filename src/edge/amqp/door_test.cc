@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "edge/amqp/parts.h"
+#include "edge/amqp/line.h"
 #include "edge/shared/door_test_bench.h"
 
 namespace asterias::edge_amqp::door_test {

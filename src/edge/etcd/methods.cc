@@ -1,6 +1,7 @@
 #include "edge/etcd/methods.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "edge/etcd/services.h"
 #include "facet/etcd/import.h"
@@ -151,6 +152,20 @@ Status refusal_of(std::string_view path, bool is_json) {
             start + " on its etcd port, which has /v3/, /health, /metrics and /version"};
 }
 
+constexpr std::string_view kCodeNames[] = {
+    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+    "DataLoss", "Unauthenticated"};
+
+std::string labels_of(const etcd::Signature& signature) {
+    const char* type = signature.streams_requests    ? "bidi_stream"
+                       : signature.streams_responses ? "server_stream"
+                                                     : "unary";
+    return "grpc_method=\"" + std::string(signature.method()) + "\",grpc_service=\"" +
+           std::string(signature.service()) + "\",grpc_type=\"" + type + "\"";
+}
+
 }  // namespace
 
 Answered<const Method*> find_method(std::string_view verb, std::string_view path, bool is_json) {
@@ -164,6 +179,29 @@ Answered<const Method*> find_method(std::string_view verb, std::string_view path
         return grpc::refused(Code::Unimplemented,
                              found->name.empty() ? "this path takes GET" : "this path takes POST");
     return found;
+}
+
+CallCounts::OfMethod::OfMethod(Registry& registry, const etcd::Signature& signature)
+    : registry_(registry),
+      labels_(labels_of(signature)),
+      started_(registry.counter("grpc_server_started_total", "Calls that have begun.", labels_)) {}
+
+void CallCounts::OfMethod::count_end(etcd::Code code) {
+    const size_t number = std::to_underlying(code);
+    if (number >= kCodes) return;
+    Counter*& handled = handled_[number];
+    if (!handled)
+        handled =
+            &registry_.counter("grpc_server_handled_total", "Calls that have ended.",
+                               "grpc_code=\"" + std::string(kCodeNames[number]) + "\"," + labels_);
+    handled->add();
+}
+
+CallCounts::OfMethod& CallCounts::of(const Method& method) {
+    auto found = methods_.find(&method);
+    if (found == methods_.end())
+        found = methods_.try_emplace(&method, registry_, method.signature()).first;
+    return found->second;
 }
 
 }  // namespace asterias::edge_etcd

@@ -4,10 +4,10 @@
 #include <list>
 
 #include "edge/etcd/access.h"
-#include "edge/etcd/admin/call_counts.h"
 #include "edge/etcd/compactor.h"
 #include "edge/etcd/concurrency/withdrawals.h"
 #include "edge/etcd/limits.def"
+#include "edge/etcd/methods.h"
 #include "edge/etcd/options.h"
 #include "edge/etcd/watches.h"
 

@@ -12,7 +12,6 @@
 #include "edge/shared/worker.h"
 #include "facet/job/requests.h"
 #include "facet/job/spec.h"
-#include "facet/job/work.h"
 #include "facet/names/api.h"
 #include "facet/names/claims.h"
 #include "facet/names/requests.h"
@@ -437,7 +436,7 @@ void HeldCopy::on_ended(port::Ending ending) {
     tell_(CopyEvent::Phase);
 }
 
-// The runner offers this node's capacity to the store, and runs its orders (facet/job/work.h).
+// The runner offers this node's capacity to the store, and runs its orders (facet/job/requests.h).
 // 1. An exchange starts on a notification, when a job copy has a report, and to renew the lease.
 // 2. Nothing is sent while @jobs is missing. A node without --jobs reports that once per leader.
 // 3. The deadline of the copies counts from the moment when the last answered exchange was sent.

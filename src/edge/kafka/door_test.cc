@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/big_endian.h"
-#include "edge/kafka/parts.h"
+#include "edge/kafka/exchange.h"
 #include "edge/shared/door_test_bench.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"

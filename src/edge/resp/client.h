@@ -6,7 +6,6 @@
 
 #include "edge/resp/intake.h"
 #include "edge/resp/parts.h"
-#include "edge/resp/refusals.h"
 #include "edge/resp/replies.h"
 #include "edge/resp/tracker.h"
 #include "edge/shared/records/roll.h"

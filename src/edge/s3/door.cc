@@ -2,18 +2,72 @@
 
 #include <algorithm>
 
+#include "base/ascii.h"
+#include "base/big_endian.h"
+#include "base/hash.h"
+#include "base/text.h"
 #include "edge/s3/browser/cors.h"
 #include "edge/s3/browser/form.h"
 #include "edge/s3/call.h"
-#include "edge/s3/request_ids.h"
+#include "edge/shared/context.h"
 #include "edge/shared/gateway.h"
+#include "edge/web/exchange.h"
 #include "edge/web/server.h"
 #include "edge/webhdfs/handler.h"
 #include "proto/http/request.h"
 #include "proto/s3/browser/cors.h"
+#include "proto/s3/fault.h"
 
 namespace asterias::edge_s3 {
 namespace {
+
+// The IDs by which a client's error is found in the log of a node. Threading: one shard.
+class RequestIds {
+public:
+    explicit RequestIds(const edge::Context& gateway);
+
+    // Returns a new ID, and adds it and host() to the headers of the response.
+    std::string assign(edge_web::Exchange& exchange);
+    // Names the node, whose log has the requests that failed.
+    const std::string& host() const { return host_; }
+    // Logs a failure of the cluster as a warning, at most once a second. All other faults are
+    // logged at the debug level.
+    void log(const std::string& id, const http::Head& head, const s3::Fault& fault);
+
+private:
+    const edge::Context& gateway_;
+    const std::string host_;
+    uint64_t next_;
+    std::optional<Instant> warned_at_;
+};
+
+// Each start of each shard counts from a number of its own.
+RequestIds::RequestIds(const edge::Context& gateway)
+    : gateway_(gateway),
+      host_("node-" + std::to_string(gateway.about.node)),
+      next_(stable_hash(host_ + big_endian(gateway.shard.id().value) +
+                        big_endian(gateway.shard.clock().wall().millis()))) {}
+
+std::string RequestIds::assign(edge_web::Exchange& exchange) {
+    std::string id = upper_case(to_hex(big_endian(next_++)));
+    exchange.add_field("x-amz-request-id", id);
+    exchange.add_field("x-amz-id-2", host_);
+    return id;
+}
+
+// The query stays out of the log, because a presigned URL is a secret.
+void RequestIds::log(const std::string& id, const http::Head& head, const s3::Fault& fault) {
+    const Log out = gateway_.log.named("s3");
+    const bool warns = fault.status >= 500 && fault.status != 501 &&
+                       (!warned_at_ || gateway_.now() - *warned_at_ >= seconds(1));
+    if (!warns && !out.debug_enabled()) return;
+    std::string line =
+        without_controls("request " + id + ", " + head.method + " " + head.path.substr(0, 256) +
+                         ", failed with " + std::string(fault.code) + ": " + fault.message);
+    if (!warns) return out.debug(std::move(line));
+    warned_at_ = gateway_.now();
+    out.warn(std::move(line));
+}
 
 constexpr Served (*kHandlers[])(S3Call&) = {
 #define OPERATION(id, handler, ...) handler,

@@ -2,7 +2,7 @@
 
 #include "core/collection/collection.h"
 #include "core/recovery/restored_lease.h"
-#include "facet/consumer/epochs/records.h"
+#include "facet/consumer/epochs/calls.h"
 
 namespace asterias::consumer {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "base/big_endian.h"
 #include "facet/consumer/change_log.h"
-#include "facet/consumer/epochs/records.h"
+#include "facet/consumer/epochs/calls.h"
 
 namespace asterias::consumer {
 namespace {

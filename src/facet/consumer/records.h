@@ -10,7 +10,7 @@ namespace asterias::consumer {
 
 // A key begins with its table's letter. Each comment gives the rest of the key, then the value.
 enum class Table : char {
-    // epochs/records.h has the values of these eight.
+    // epochs/calls.h has the values of these eight.
     Plan = 'A',             // by group
     Topics = 'B',           // by group
     Consumer = 'C',         // by group and member

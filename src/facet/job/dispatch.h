@@ -1,4 +1,4 @@
-// facet/job/dispatch.h: how the store handles the exchanges with nodes that work.h defines.
+// facet/job/dispatch.h: how the store handles the exchanges with nodes that requests.h defines.
 #pragma once
 
 #include "facet/job/limits.def"

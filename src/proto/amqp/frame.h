@@ -10,7 +10,7 @@
 
 #include "base/chain.h"
 #include "base/result.h"
-#include "proto/amqp/bytes.h"
+#include "proto/amqp/table.h"
 
 namespace asterias::amqp {
 

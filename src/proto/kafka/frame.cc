@@ -5,6 +5,75 @@
 
 namespace asterias::kafka {
 
+constexpr uint32_t kVarintBytesMost = 5;
+
+int64_t Reader::length(size_t bytes) {
+    const int64_t size = is_flexible_ ? int64_t{varint(kVarintBytesMost)} - 1
+                         : bytes == 2 ? i16()
+                                      : i32();
+    const bool is_too_long = bytes == 2 && size > INT16_MAX;
+    if (size >= -1 && !is_too_long && std::cmp_less_equal(size, remaining())) return size;
+    return set_failed(), 0;
+}
+
+std::optional<Bytes> Reader::sized(int64_t size) {
+    if (size < 0) return std::nullopt;
+    return raw(static_cast<size_t>(size));
+}
+
+std::optional<size_t> Reader::nullable_count() {
+    const int64_t size = length(4);
+    if (size < 0) return std::nullopt;
+    if ((elements_ += static_cast<size_t>(size)) > kElementsMax) return set_failed(), 0;
+    return size;
+}
+
+void Reader::tags() {
+    if (!is_flexible_) return;
+    for (uint32_t left = varint(kVarintBytesMost); left > 0 && ok(); --left) {
+        varint(kVarintBytesMost);
+        raw(varint(kVarintBytesMost));
+        require(++elements_ <= kElementsMax);
+    }
+}
+
+Writer& Writer::length(int64_t size, size_t bytes) {
+    if (!is_flexible_) return number(size, bytes);
+    auto left = static_cast<uint64_t>(size + 1);
+    for (; left >= 0x80; left >>= 7)
+        tail_.push_back(static_cast<uint8_t>(left | 0x80));
+    tail_.push_back(static_cast<uint8_t>(left));
+    return *this;
+}
+
+Writer& Writer::text(std::string_view value) {
+    value = value.substr(0, INT16_MAX);
+    length(static_cast<int64_t>(value.size()), 2);
+    tail_.append(value);
+    return *this;
+}
+
+Writer& Writer::raw(const Bytes& value) {
+    if (value.size() < Chain::kLinkBytes) return tail_.append(value.view()), *this;
+    sealed_bytes_ += tail_.size() + value.size();
+    if (!tail_.empty()) sealed_.push_back(tail_.take());
+    sealed_.push_back(value);
+    return *this;
+}
+
+void Writer::move_to(Chain& out) {
+    for (const Bytes& piece : std::exchange(sealed_, {}))
+        out.append(piece);
+    out.append(tail_.take());
+    sealed_bytes_ = 0;
+}
+
+Bytes Writer::take() {
+    Chain all;
+    move_to(all);
+    return all.flatten();
+}
+
 std::span<const Api> all_apis() {
     constexpr int16_t kNever = INT16_MAX;
     static constexpr auto kApis = [] {

@@ -3,14 +3,19 @@
 // Threading: values.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "proto/kafka/frame.h"
-#include "proto/kafka/operations.h"
 
 namespace asterias::kafka {
+
+// The bits by which a response tells what its user may do.
+
+// Only for a client that has not asked for them. kafka-python fails if it gets this otherwise.
+inline constexpr int32_t kOperationsOmitted = INT32_MIN;
 
 using Text = std::string;
 template <typename T>

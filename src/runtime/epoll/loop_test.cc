@@ -10,7 +10,7 @@
 #include <gtest/gtest.h>
 
 #include "port/sync.h"
-#include "runtime/epoll/stall.h"
+#include "runtime/epoll/shard.h"
 #include "runtime/epoll/testing.h"
 #include "runtime/epoll/timers.h"
 #include "runtime/epoll/workers.h"

@@ -8,7 +8,6 @@
 
 #include "base/check.h"
 #include "runtime/epoll/net.h"
-#include "runtime/epoll/socket_handle.h"
 
 namespace asterias::runtime {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/swim/roster.h"
+#include "core/swim/swim.h"
 #include "wire/members.h"
 #include "wire/reader.h"
 #include "wire/writer.h"

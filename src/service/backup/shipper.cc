@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/backup/idle.h"
+#include "core/backup/tracks.h"
 #include "core/restore/limits.def"
 #include "service/node/identity/keyspaces.h"
 

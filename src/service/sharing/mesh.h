@@ -15,7 +15,6 @@
 #include "base/backoff.h"
 #include "base/hash.h"
 #include "core/swarm/exchange.h"
-#include "core/swarm/messages.h"
 #include "port/sync.h"
 #include "service/agent/part.h"
 #include "service/sharing/dht.h"

@@ -2,8 +2,8 @@
 // the number of its node. Threading: one shard.
 #pragma once
 
-#include "edge/kafka/notifications.h"
 #include "edge/kafka/options.h"
+#include "edge/kafka/store.h"
 
 namespace asterias::edge_kafka {
 

@@ -9,7 +9,7 @@
 // Reference: KIP-848, "The Next Generation of the Consumer Rebalance Protocol".
 #pragma once
 
-#include "facet/consumer/epochs/records.h"
+#include "facet/consumer/epochs/calls.h"
 #include "facet/consumer/group.h"
 #include "facet/consumer/store.h"
 

@@ -4,11 +4,33 @@
 #pragma once
 
 #include "base/metrics.h"
+#include "base/time.h"
 #include "port/disk.h"
-#include "runtime/epoll/disk/sync_pace.h"
 #include "runtime/epoll/shard.h"
 
 namespace asterias::runtime {
+
+// Whether the next sync runs on the shard or on the disk thread. An inline sync of 0.1 ms is
+// cheaper than two thread wake-ups; one of 10 ms would hold up everything else.
+class SyncPace {
+public:
+    // `limit` 0: never inline.
+    explicit SyncPace(Duration limit) : limit_(limit), inline_(limit > Duration::zero()) {}
+
+    void record(Duration sync) {
+        average_ += (sync - average_) / 8;
+        // Two thresholds, so that a device near the limit does not flap.
+        if (inline_ && average_ > limit_) inline_ = false;
+        if (!inline_ && average_ < limit_ / 2) inline_ = true;
+    }
+    bool run_inline() const { return inline_; }
+    Duration average() const { return average_; }
+
+private:
+    const Duration limit_;
+    bool inline_;
+    Duration average_{};
+};
 
 // With what is missing on the way. Blocks.
 Result<void> make_directories(const std::string& path);

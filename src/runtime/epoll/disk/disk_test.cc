@@ -8,7 +8,6 @@
 #include <gtest/gtest.h>
 
 #include "runtime/epoll/disk/disk.h"
-#include "runtime/epoll/disk/sync_pace.h"
 #include "runtime/epoll/system.h"
 #include "runtime/epoll/testing.h"
 

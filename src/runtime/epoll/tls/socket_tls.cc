@@ -5,7 +5,6 @@
 
 #include "runtime/epoll/net.h"
 #include "runtime/epoll/socket.h"
-#include "runtime/epoll/socket_handle.h"
 
 namespace asterias::runtime {
 namespace {
