@@ -340,6 +340,15 @@ std::string lack_of_room(const Node& node, const Group& group) {
            " MiB, twice the size of the replica";
 }
 
+// Returns the groups whose replica cannot leave this node now.
+std::vector<const Group*> stuck_on(const View& view, NodeId node) {
+    Planner planner(view);
+    std::vector<const Group*> stuck;
+    for (const Group& g : view.groups)
+        if (g.votes(node) && !g.changing && !planner.way_off(g, node)) stuck.push_back(&g);
+    return stuck;
+}
+
 }  // namespace
 
 bool Report::votes(NodeId node) const {
@@ -371,14 +380,6 @@ std::optional<Move> next_move(const View& view) { return Planner(view).next(1); 
 
 std::optional<Move> under_way(const View& view, const Group& group) {
     return group.learner ? Planner(view).under_way(group) : std::nullopt;
-}
-
-std::vector<const Group*> stuck_on(const View& view, NodeId node) {
-    Planner planner(view);
-    std::vector<const Group*> stuck;
-    for (const Group& g : view.groups)
-        if (g.votes(node) && !g.changing && !planner.way_off(g, node)) stuck.push_back(&g);
-    return stuck;
 }
 
 bool is_empty(const View& view, NodeId node) {

@@ -97,8 +97,6 @@ std::vector<Move> next_moves(View view, size_t copies_max);
 std::optional<Move> next_move(const View& view);
 // Returns the move that is building a replica of this group, if any.
 std::optional<Move> under_way(const View& view, const Group& group);
-// Returns the groups whose replica cannot leave this node now.
-std::vector<const Group*> stuck_on(const View& view, NodeId node);
 // Returns true if every group has reported, and none has or may soon have a member on the node.
 bool is_empty(const View& view, NodeId node);
 

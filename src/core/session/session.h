@@ -70,7 +70,6 @@ public:
     static std::string name_of(const SessionId& id);
     Bytes encode(const SessionId& id) const;
     asterias::Result<void> load(const Bytes& encoded);
-    size_t windows() const { return windows_.size(); }
 
 private:
     using Place = std::pair<NodeId, ShardId>;

@@ -24,11 +24,8 @@ void refill(int64_t& credit, uint64_t rate, int64_t ticks) {
     credit = rate == 0 ? 0 : std::min(credit + step, ticks * step);
 }
 
-}  // namespace
-
-namespace {
 constexpr uint8_t kManifestFormat = 1;
-}
+}  // namespace
 
 Manifest Manifest::of(uint64_t file_bytes, std::string_view hashes) {
     auto manifest = parse(wire::Writer().u8(kManifestFormat).u64(file_bytes).raw(hashes).take());

@@ -147,6 +147,27 @@ bool has_expired(const kv::Pair& pair, int64_t since_ms, int64_t now_ms) {
            record->fields_due_ms <= now_ms;
 }
 
+// True if each fetch of `seen` has the same answer now, and nothing in it has expired since the
+// encoded time. It passes on what the view throws.
+// Values are compared, and not versions, because an answer may have come from an entry that was
+// never committed.
+bool is_still_true(const Bytes& seen, KeyspaceId keyspace, const kv::Context& context) {
+    wire::Reader in(seen);
+    const auto since_ms = static_cast<int64_t>(in.varint());
+    while (in.ok() && !in.at_end()) {
+        const Bytes wanted = in.bytes();
+        const auto before = decode_fetched(in.bytes());
+        const kv::Reply again = fetch(wanted, keyspace, context);
+        if (!before || again.kind != kv::Reply::Kind::Bulk) return false;
+        const auto now = decode_fetched(again.text);
+        if (!now || now->parts != before->parts) return false;
+        for (const Fetched::Part& part : now->parts)
+            for (const kv::Pair& pair : part.pairs)
+                if (has_expired(pair, since_ms, context.now_ms)) return false;
+    }
+    return in.ok();
+}
+
 }  // namespace
 
 kv::Evaluation evaluate(const Ledger& ledger, const Step& step, KeyspaceId keyspace,
@@ -248,25 +269,6 @@ Bytes encode(const Seen& seen, int64_t now_ms) {
     for (const auto& [wanted, fetched] : seen.answers)
         out.bytes(wanted).bytes(fetched);
     return out.take();
-}
-
-// Values are compared, and not versions, because an answer may have come from an entry that was
-// never committed.
-bool is_still_true(const Bytes& seen, KeyspaceId keyspace, const kv::Context& context) {
-    wire::Reader in(seen);
-    const auto since_ms = static_cast<int64_t>(in.varint());
-    while (in.ok() && !in.at_end()) {
-        const Bytes wanted = in.bytes();
-        const auto before = decode_fetched(in.bytes());
-        const kv::Reply again = fetch(wanted, keyspace, context);
-        if (!before || again.kind != kv::Reply::Kind::Bulk) return false;
-        const auto now = decode_fetched(again.text);
-        if (!now || now->parts != before->parts) return false;
-        for (const Fetched::Part& part : now->parts)
-            for (const kv::Pair& pair : part.pairs)
-                if (has_expired(pair, since_ms, context.now_ms)) return false;
-    }
-    return in.ok();
 }
 
 }  // namespace asterias::txn

@@ -64,8 +64,5 @@ struct Seen {
 };
 // `now_ms` is the time at which the coordinator evaluates.
 Bytes encode(const Seen& seen, int64_t now_ms);
-// True if each of these fetches has the same answer now, and nothing in it has expired since that
-// time. It passes on what the view throws.
-bool is_still_true(const Bytes& seen, KeyspaceId keyspace, const kv::Context& context);
 
 }  // namespace asterias::txn

@@ -87,6 +87,15 @@ std::unexpected<Error> wrong_line(const char* file, size_t number, std::string_v
                 "line " + std::to_string(number) + " of the " + file + ": " + std::string(why));
 }
 
+// Whether + and # stand only for whole levels, and # only for the last one.
+bool is_mqtt_filter(std::string_view filter) {
+    for (std::optional<std::string_view> rest = filter; rest;) {
+        const std::string_view level = take_level(rest);
+        if (level == "#" ? rest.has_value() : level != "+" && is_unsafe_name(level)) return false;
+    }
+    return !filter.empty();
+}
+
 // `rest` follows the word topic or pattern. Only a pattern has %u and %c.
 std::optional<MqttRule> rule_of_line(std::string_view rest, bool is_pattern) {
     MqttRule rule;
@@ -142,14 +151,6 @@ std::optional<bool> decide(std::span<const MqttRule> rules, Access access, std::
             decision = true;
     }
     return decision;
-}
-
-bool is_mqtt_filter(std::string_view filter) {
-    for (std::optional<std::string_view> rest = filter; rest;) {
-        const std::string_view level = take_level(rest);
-        if (level == "#" ? rest.has_value() : level != "+" && is_unsafe_name(level)) return false;
-    }
-    return !filter.empty();
 }
 
 std::optional<std::string_view> apply_mqtt_rule(Selector& selector, std::string_view rule) {

@@ -28,8 +28,6 @@ std::optional<bool> decide(std::span<const MqttRule> rules, Access access, std::
 // empty text if it was applied.
 std::optional<std::string_view> apply_mqtt_rule(Selector& selector, std::string_view rule);
 std::string describe(const MqttRule& rule);
-// Whether + and # stand only for whole levels, and # only for the last one.
-bool is_mqtt_filter(std::string_view filter);
 
 // Translates Mosquitto's password file and ACL file into an ACL file of ours. The `pattern` lines
 // become the role `mosquitto`, which each of the users gets.

@@ -268,6 +268,21 @@ void keep(std::deque<std::string>& list, std::string item, size_t most) {
     if (list.size() > most) list.pop_front();
 }
 
+std::string total_json(const Sample& sample) {
+    return json::Object().add("at", sample.at.millis()).merge(traffic_fields(sample.total)).text();
+}
+
+// Formats the sample as /v1/openapi.json describes. `self` is the sampling node, or 0.
+std::string sample_json(const Sample& sample, uint64_t self) {
+    return json::Object()
+        .add("node", self)
+        .add("total", json::Raw{total_json(sample)})
+        .add("nodes", json::Array::of(sample.nodes, node_json))
+        .add("keyspaces", json::Array::of(sample.keyspaces, keyspace_json))
+        .add("features", json::Array::of(sample.features))
+        .text();
+}
+
 }  // namespace
 
 Sample next_sample(const Sample& before, Reports reports, WallTime at) {
@@ -303,20 +318,6 @@ uint64_t quantile(const Buckets& buckets, double q) {
         rank -= count;
     }
     return 0;
-}
-
-std::string total_json(const Sample& sample) {
-    return json::Object().add("at", sample.at.millis()).merge(traffic_fields(sample.total)).text();
-}
-
-std::string sample_json(const Sample& sample, uint64_t self) {
-    return json::Object()
-        .add("node", self)
-        .add("total", json::Raw{total_json(sample)})
-        .add("nodes", json::Array::of(sample.nodes, node_json))
-        .add("keyspaces", json::Array::of(sample.keyspaces, keyspace_json))
-        .add("features", json::Array::of(sample.features))
-        .text();
 }
 
 std::vector<Change> changes_between(const Sample& before, const Sample& now) {

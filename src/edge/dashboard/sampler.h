@@ -71,10 +71,6 @@ Sample next_sample(const Sample& before, Reports reports, WallTime at);
 // Returns the quantile in microseconds, interpolated within a bucket, or 0 if there is no data.
 uint64_t quantile(const Buckets& buckets, double q);
 
-// Formats the sample as /v1/openapi.json describes. `self` is the sampling node, or 0.
-std::string sample_json(const Sample& sample, uint64_t self);
-std::string total_json(const Sample& sample);
-
 // What happened between two samples, in words for the timeline. Pure.
 struct Change {
     std::string_view severity;  // good, note, warning, critical, or action

@@ -11,15 +11,11 @@
 #include "wire/json/document.h"
 
 namespace asterias::edge_management {
+namespace {
 
 // Translates the definitions in the body of a request. A large file is cut into small files of the
 // same form, so that the event loop can serve others between them.
 // Threading: one shard.
-
-// The entries are in an order in which each follows those that it depends on.
-Job<std::vector<definitions::Entry>> read_definitions(Visit& visit);
-
-namespace {
 
 constexpr size_t kPieceBytes = 128 * 1024;
 constexpr const char* kListsInOrder[] = {"vhosts",   "parameters",       "operator_policies",
@@ -184,8 +180,7 @@ Job<> import_some(Visit& visit, std::span<definitions::Entry> entries, LeftOut& 
     co_return Checked<>();
 }
 
-}  // namespace
-
+// The entries are in an order in which each follows those that it depends on.
 Job<std::vector<definitions::Entry>> read_definitions(Visit& visit) {
     definitions::Choice choice{visit.vhost.value_or(""), std::string(visit.user().shown_name())};
     std::vector<Bytes> files{visit.request.body};
@@ -202,6 +197,8 @@ Job<std::vector<definitions::Entry>> read_definitions(Visit& visit) {
     }
     co_return all;
 }
+
+}  // namespace
 
 Job<Response> export_definitions(Visit& visit) {
     json::Object head = versions_of(visit.gateway).add("rabbit_version", kRabbitVersion);

@@ -8,14 +8,10 @@
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge {
+namespace {
 
 // VHOST.DELETE also removes the permissions that users have in the virtual host, so that a later
 // one of that name starts without them. Threading: one shard.
-
-// Answers the command through `client`.
-void start_host_deletion(Client& client, kv::Command&& command, Show show);
-
-namespace {
 
 constexpr std::string_view kPermissionsInDoubt =
     "UNKNOWN the virtual host is deleted, but users may still have permissions in it; send the "
@@ -50,18 +46,12 @@ private:
     bool was_deleted_ = false;
 };
 
-}  // namespace
-
+// Answers the command through `client`.
 void start_host_deletion(Client& client, kv::Command&& command, Show show) {
     const DirectoryPtr known = client.logins().directory();
     if (!known || known->table().users.empty()) return client.send(std::move(command), show);
     client.begin(std::make_unique<HostDeletion>(client, std::move(command)), show);
 }
-
-}  // namespace asterias::edge
-
-namespace asterias::edge {
-namespace {
 
 class QueueFeature final : public Feature {
 public:

@@ -13,6 +13,14 @@ std::unexpected<s3::Fault> refused_with(file::Refusal why) {
     return std::unexpected(fault_of(file::failure_of(why)));
 }
 
+// Returns true if the request asks to bypass a retention of the mode GOVERNANCE, and may do so.
+// As in MinIO, the header without the right is no error, so that unlocked versions are deleted.
+bool bypasses_governance(const S3Call& call, const file::Path& path) {
+    const auto header = call.request.header("x-amz-bypass-governance-retention");
+    return header && http::is_named(*header, "true") &&
+           call.allows(Action::BypassGovernanceRetention, path);
+}
+
 // Checks the right to one deletion, and translates it.
 Checked<file::Deletion> deletion_of(S3Call& call, const s3::Deletion::Object& object) {
     const file::Path path{call.request.name.bucket, object.key};
@@ -117,6 +125,42 @@ Checked<> respond_with_tags(S3Call& call, const file::Tags& tags) {
     return call.respond(result);
 }
 
+// Checks the right to change the selected version, and returns a change that is still empty.
+// Only a policy can ask for the tags of the object, so other buckets need no read.
+port::Task<Checked<file::Amend>> permit_change(S3Call& call, Action of_latest, Action of_named) {
+    const NamedVersion chosen = CO_TRY(named_version(call, of_latest, of_named));
+    file::Amend change{.path = call.path(), .version_id = chosen.stat.version_id};
+    if (call.settings.text_of(file::Document::Kind::Policy).empty()) {
+        CO_TRY(call.permit(chosen.action, change.path));
+    } else {
+        const file::Object object = CO_TRY(co_await call.find(chosen.action, chosen.stat));
+        change.condition.version = object.entry.version;
+    }
+    co_return change;
+}
+
+// tags_of() and lock_of() parse their part of the attributes.
+Checked<file::Tags> tags_of(const s3::Request& request) {
+    const std::string_view header = request.header("x-amz-tagging").value_or("");
+    return stored_tags(TRY(s3::tags_in_query(header, s3::kObjectTagsMax)));
+}
+
+Checked<file::Lock> lock_of(const S3Call& call) {
+    file::Lock lock{stored_retention(TRY(s3::retention_in(call.request, wall_ms_of(call))))};
+    if (const auto is_on = TRY(s3::legal_hold_in(call.request))) lock.hold = stored_hold(*is_on);
+    return lock;
+}
+
+void add_lock_fields(const S3Call& call, const file::Lock& lock, http::Pairs& fields) {
+    const auto [mode, until_ms] = lock.retention;
+    if (mode != file::RetentionMode::None && call.allows(Action::GetObjectRetention, call.path())) {
+        fields.emplace_back("x-amz-object-lock-mode", mode_text(mode));
+        fields.emplace_back("x-amz-object-lock-retain-until-date", s3::exact_date_of(until_ms));
+    }
+    if (lock.hold != file::LegalHold::None && call.allows(Action::GetObjectLegalHold, call.path()))
+        fields.emplace_back("x-amz-object-lock-legal-hold", hold_text(lock.hold));
+}
+
 }  // namespace
 
 Checked<> expect_upgraded(const S3Call& call, bool is_needed) {
@@ -135,26 +179,6 @@ Checked<file::VersionId> version_id_in(const S3Call& call, std::optional<std::st
 Checked<NamedVersion> named_version(const S3Call& call, Action of_latest, Action of_named) {
     const auto text = call.request.parameter("versionId");
     return NamedVersion{text ? of_named : of_latest, {call.path(), TRY(version_id_in(call, text))}};
-}
-
-// Only a policy can ask for the tags of the object, so other buckets need no read.
-port::Task<Checked<file::Amend>> permit_change(S3Call& call, Action of_latest, Action of_named) {
-    const NamedVersion chosen = CO_TRY(named_version(call, of_latest, of_named));
-    file::Amend change{.path = call.path(), .version_id = chosen.stat.version_id};
-    if (call.settings.text_of(file::Document::Kind::Policy).empty()) {
-        CO_TRY(call.permit(chosen.action, change.path));
-    } else {
-        const file::Object object = CO_TRY(co_await call.find(chosen.action, chosen.stat));
-        change.condition.version = object.entry.version;
-    }
-    co_return change;
-}
-
-// As in MinIO, the header without the right is no error, so that unlocked versions are deleted.
-bool bypasses_governance(const S3Call& call, const file::Path& path) {
-    const auto header = call.request.header("x-amz-bypass-governance-retention");
-    return header && http::is_named(*header, "true") &&
-           call.allows(Action::BypassGovernanceRetention, path);
 }
 
 void announce_version(S3Call& call, file::VersionId id, bool is_marker) {
@@ -259,22 +283,6 @@ Served delete_objects(S3Call& call) {
 
 // The operations of object lock. The store enforces the locks (facet/file/versioning.h).
 
-Checked<file::Lock> lock_of(const S3Call& call) {
-    file::Lock lock{stored_retention(TRY(s3::retention_in(call.request, wall_ms_of(call))))};
-    if (const auto is_on = TRY(s3::legal_hold_in(call.request))) lock.hold = stored_hold(*is_on);
-    return lock;
-}
-
-void add_lock_fields(const S3Call& call, const file::Lock& lock, http::Pairs& fields) {
-    const auto [mode, until_ms] = lock.retention;
-    if (mode != file::RetentionMode::None && call.allows(Action::GetObjectRetention, call.path())) {
-        fields.emplace_back("x-amz-object-lock-mode", mode_text(mode));
-        fields.emplace_back("x-amz-object-lock-retain-until-date", s3::exact_date_of(until_ms));
-    }
-    if (lock.hold != file::LegalHold::None && call.allows(Action::GetObjectLegalHold, call.path()))
-        fields.emplace_back("x-amz-object-lock-legal-hold", hold_text(lock.hold));
-}
-
 Served get_lock_configuration(S3Call& call) {
     CO_TRY(call.permit(Action::GetBucketObjectLockConfiguration, call.path(), true));
     const file::FindBucket question{call.request.name.bucket};
@@ -338,11 +346,6 @@ Served put_legal_hold(S3Call& call) {
 }
 
 // The tags of objects and of buckets. A bucket stores its tags in the form of x-amz-tagging.
-
-Checked<file::Tags> tags_of(const s3::Request& request) {
-    const std::string_view header = request.header("x-amz-tagging").value_or("");
-    return stored_tags(TRY(s3::tags_in_query(header, s3::kObjectTagsMax)));
-}
 
 Served get_object_tagging(S3Call& call) {
     const file::Object object = CO_TRY(

@@ -18,10 +18,6 @@ struct NamedVersion {
 };
 // The action is `of_named` if the request has a version ID, and otherwise `of_latest`.
 Checked<NamedVersion> named_version(const S3Call& call, Action of_latest, Action of_named);
-// Checks the right to change the selected version, and returns a change that is still empty.
-port::Task<Checked<file::Amend>> permit_change(S3Call& call, Action of_latest, Action of_named);
-// Returns true if the request asks to bypass a retention of the mode GOVERNANCE, and may do so.
-bool bypasses_governance(const S3Call& call, const file::Path& path);
 
 // Adds x-amz-version-id and x-amz-delete-marker to the response, whatever its status will be.
 void announce_version(S3Call& call, file::VersionId id, bool is_marker = false);
@@ -39,10 +35,6 @@ Checked<file::Attributes> attributes_of(S3Call& call);
 void add_attribute_fields(const S3Call& call, const file::Attributes& attributes,
                           http::Pairs& fields);
 
-// These parse their part of the attributes.
-Checked<file::Tags> tags_of(const s3::Request& request);
-Checked<file::Lock> lock_of(const S3Call& call);
-void add_lock_fields(const S3Call& call, const file::Lock& lock, http::Pairs& fields);
 // Replaces the tags of the request's bucket.
 Served store_bucket_tags(S3Call& call, http::Pairs tags);
 

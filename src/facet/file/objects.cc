@@ -13,15 +13,9 @@
 #include "facet/file/versioning.h"
 
 namespace asterias::file {
+namespace {
 
 // The rules of file::Folders, by which a protocol shows keys as a tree.
-
-// Checks all but `kept`. Call it before the first write.
-FileOutcome<Nothing> check_folders(Store& store, const std::string& bucket, const Folders& folders);
-// Stores an empty object under the marker's key if no key begins with it. An empty key is skipped.
-void keep_folder(Store& store, const Path& marker);
-
-namespace {
 
 bool has_key_under(Store& store, const Path& prefix, std::string_view from = {}) {
     return !store.with_prefix(key_of(prefix), 1, from).empty();
@@ -47,6 +41,21 @@ Written add_object(Store& store, StoredBucket& bucket, const std::string& key,
 
 uint64_t bytes_in(const Commit& call) {
     return inline_bytes(call.headers, call.content) + call.extent.bytes;
+}
+
+// Checks all but `kept`. Call it before the first write.
+FileOutcome<Nothing> check_folders(Store& store, const std::string& bucket,
+                                   const Folders& folders) {
+    for (const std::string& key : folders.absent)
+        TRY(find_if(store, {bucket, key}, {.is_absent = true}));
+    const Path childless{bucket, folders.childless};
+    if (!childless.key.empty() && has_key_under(store, childless, key_of(childless) + '\0'))
+        return refuse(Refusal::Exists);
+    // Version 0.2 lets folders vanish, so a parent can be required only when that version is gone.
+    if (!folders.parent.empty() && store.run().context.level >= kv::Level::Packs &&
+        !has_key_under(store, {bucket, folders.parent}))
+        return refuse(Refusal::NoObject);
+    return Nothing();
 }
 
 FileOutcome<Written> commit(Store& store, const Commit& call) {
@@ -126,27 +135,14 @@ FileOutcome<std::vector<Found>> sources_of(Store& store, const Rename& call) {
     return all;
 }
 
-}  // namespace
-
-FileOutcome<Nothing> check_folders(Store& store, const std::string& bucket,
-                                   const Folders& folders) {
-    for (const std::string& key : folders.absent)
-        TRY(find_if(store, {bucket, key}, {.is_absent = true}));
-    const Path childless{bucket, folders.childless};
-    if (!childless.key.empty() && has_key_under(store, childless, key_of(childless) + '\0'))
-        return refuse(Refusal::Exists);
-    // Version 0.2 lets folders vanish, so a parent can be required only when that version is gone.
-    if (!folders.parent.empty() && store.run().context.level >= kv::Level::Packs &&
-        !has_key_under(store, {bucket, folders.parent}))
-        return refuse(Refusal::NoObject);
-    return Nothing();
-}
-
+// Stores an empty object under the marker's key if no key begins with it. An empty key is skipped.
 // A refusal of the marker must not fail the change, which is already made.
 void keep_folder(Store& store, const Path& marker) {
     if (!marker.key.empty() && !has_key_under(store, marker))
         std::ignore = commit_object(store, Commit{marker});
 }
+
+}  // namespace
 
 FileOutcome<StoredBucket*> check_target(Store& store, const Path& path,
                                         const std::vector<Header>& headers, std::string_view etag) {

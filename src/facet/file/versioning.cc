@@ -169,6 +169,26 @@ private:
     Versions page_;
 };
 
+// Runs one deletion, unless its conditions or a lock forbid it.
+Deleted delete_version(Store& store, StoredBucket& bucket, const Deletion& deletion) {
+    if (!is_key(deletion.key)) return {Refusal::BadKey};
+    const auto name = find_version(store, bucket, deletion.key, deletion.version_id);
+    if (name && !meets_conditions(*name, deletion)) return {Refusal::Changed};
+    if (!name && (deletion.version_id != kLatest || deletion.is_conditional()))
+        return {.version_id = deletion.version_id};
+    if (deletion.version_id == kLatest) {
+        const auto object = name && !name->is_marker ? name : std::nullopt;
+        const auto marker = delete_current(store, bucket, deletion.key, object);
+        return {std::nullopt, marker ? marker->id() : kLatest, marker.has_value(), name.has_value(),
+                marker && !object};
+    }
+    if (name->lock.hold == LegalHold::On ||
+        is_retained(store, name->lock.retention, deletion.bypasses))
+        return {Refusal::Locked};
+    destroy_version(store, bucket, deletion.key, *name);
+    return {std::nullopt, deletion.version_id, name->is_marker, true};
+}
+
 }  // namespace
 
 bool is_retained(const Store& store, const Retention& retention, bool bypasses) {
@@ -227,25 +247,6 @@ FileOutcome<Written> amend_version(Store& store, const Amend& call) {
     report_amendment(store, bucket, call, name);
     bucket.has_changed = true;
     return Written{entry_of(name, call.path.key), shown_id(bucket, name)};
-}
-
-Deleted delete_version(Store& store, StoredBucket& bucket, const Deletion& deletion) {
-    if (!is_key(deletion.key)) return {Refusal::BadKey};
-    const auto name = find_version(store, bucket, deletion.key, deletion.version_id);
-    if (name && !meets_conditions(*name, deletion)) return {Refusal::Changed};
-    if (!name && (deletion.version_id != kLatest || deletion.is_conditional()))
-        return {.version_id = deletion.version_id};
-    if (deletion.version_id == kLatest) {
-        const auto object = name && !name->is_marker ? name : std::nullopt;
-        const auto marker = delete_current(store, bucket, deletion.key, object);
-        return {std::nullopt, marker ? marker->id() : kLatest, marker.has_value(), name.has_value(),
-                marker && !object};
-    }
-    if (name->lock.hold == LegalHold::On ||
-        is_retained(store, name->lock.retention, deletion.bypasses))
-        return {Refusal::Locked};
-    destroy_version(store, bucket, deletion.key, *name);
-    return {std::nullopt, deletion.version_id, name->is_marker, true};
 }
 
 FileOutcome<kv::Page<Deleted>> delete_versions(Store& store, const Delete& call) {

@@ -14,8 +14,6 @@ FileOutcome<Versions> list_versions(Store& store, const ListVersions& call);
 
 // Returns true unless the retention has surely ended, or is of the mode Governance and bypassed.
 bool is_retained(const Store& store, const Retention& retention, bool bypasses);
-// Runs one deletion, unless its conditions or a lock forbid it.
-Deleted delete_version(Store& store, StoredBucket& bucket, const Deletion& deletion);
 // Checks the attributes of a new object, and adds the bucket's default retention if they have none.
 FileOutcome<Attributes> attributes_in(Store& store, const StoredBucket& bucket, Attributes asked);
 

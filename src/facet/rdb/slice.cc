@@ -44,10 +44,6 @@ struct ValuePlace {
 // One step writes about so many bytes.
 inline constexpr size_t kRdbPageBytes = 128 * 1024;
 
-// Writes the next part of the stream at the first key of the run, and moves `place`. The key and
-// its encoding are written already.
-void write_stream_page(Run& run, ValuePlace& place, wire::Writer& out);
-
 namespace {
 
 class StreamPage {
@@ -257,6 +253,12 @@ void write_collection_page(Run& run, const Record& record, ValuePlace& place, wi
     place.part = ValuePart::End;
 }
 
+// Writes the next part of the stream at the first key of the run, and moves `place`. The key and
+// its encoding are written already.
+void write_stream_page(Run& run, ValuePlace& place, wire::Writer& out) {
+    StreamPage(run, place, out).write();
+}
+
 class RdbSlicer {
 public:
     RdbSlicer(View& view, KeyspaceId keyspace, RdbCursor cursor)
@@ -337,10 +339,6 @@ private:
 
 // A stream in RDB begins with the number of its nodes. So its entries are read twice: the first
 // pass only counts the nodes, and the second pass forms the same nodes and writes them.
-
-void write_stream_page(Run& run, ValuePlace& place, wire::Writer& out) {
-    StreamPage(run, place, out).write();
-}
 
 RdbSlice read_rdb_keys(View& view, KeyspaceId keyspace, const Bytes& cursor) {
     auto place = members::decode<RdbCursor>(cursor);

@@ -31,13 +31,6 @@ private:
     bool is_exceeded_ = false;
 };
 
-template <typename... Items>
-Reply reply_of(Reply::Kind kind, Items... items) {
-    Reply list = Reply::list(kind);
-    list.items.reserve(sizeof...(items));
-    (list.items.push_back(std::move(items)), ...);
-    return list;
-}
 inline Reply count_reply(uint64_t count) { return Reply::number(static_cast<int64_t>(count)); }
 // Returns [id, [field, value, ...]].
 Reply entry_reply(const Entry& entry);

@@ -111,6 +111,13 @@ struct Statement {
     std::optional<Duration> lifetime;
 };
 
+// Returns nullopt unless the message has exactly one such header, and it is a date.
+std::optional<int64_t> date_in(const http::Message& message, std::string_view header) {
+    const auto lines = std::ranges::count_if(
+        message.fields, [header](const auto& field) { return http::is_named(field.name, header); });
+    return lines == 1 ? http::parse_date(message.header(header).value_or("")) : std::nullopt;
+}
+
 Statement statement_of(const http::Message& response, const Policy& policy, int64_t date) {
     Directives said = policy.header.empty() ? Directives() : directives_of(response, policy.header);
     const bool is_targeted = said.count > 0 && said.is_dictionary;
@@ -158,6 +165,30 @@ std::string_view opaque_part(std::string_view tag) {
     return tag.starts_with("W/") ? tag.substr(2) : tag;
 }
 
+// Splits a list at the commas outside of quotes, trims the items, and drops empty items.
+std::vector<std::string_view> members_of(std::string_view list) {
+    std::vector<std::string_view> members;
+    size_t begin = 0;
+    const auto end_at = [&](size_t end) {
+        const std::string_view one = http::trimmed(list.substr(begin, end - begin));
+        if (!one.empty()) members.push_back(one);
+        begin = end + 1;
+    };
+    bool is_quoted = false;
+    for (size_t at = 0; at < list.size(); ++at) {
+        if (list[at] == '"')
+            is_quoted = !is_quoted;
+        else if (list[at] == '\\' && is_quoted)
+            ++at;
+        else if (list[at] == ',' && !is_quoted)
+            end_at(at);
+    }
+    // A quote that is never closed must not hide a directive such as `private`.
+    if (is_quoted) return http::items_of(list);
+    end_at(list.size());
+    return members;
+}
+
 // Returns true if the client already has the stored response.
 bool is_unmodified(const http::Message& request, const http::Message& stored) {
     if (request.header("if-none-match")) {
@@ -200,30 +231,13 @@ std::optional<Range> range_in(std::string_view text, uint64_t size) {
     return Range{*first, std::min(last.value_or(size), size - 1) - *first + 1};
 }
 
-}  // namespace
-
-std::vector<std::string_view> members_of(std::string_view list) {
-    std::vector<std::string_view> members;
-    size_t begin = 0;
-    const auto end_at = [&](size_t end) {
-        const std::string_view one = http::trimmed(list.substr(begin, end - begin));
-        if (!one.empty()) members.push_back(one);
-        begin = end + 1;
-    };
-    bool is_quoted = false;
-    for (size_t at = 0; at < list.size(); ++at) {
-        if (list[at] == '"')
-            is_quoted = !is_quoted;
-        else if (list[at] == '\\' && is_quoted)
-            ++at;
-        else if (list[at] == ',' && !is_quoted)
-            end_at(at);
-    }
-    // A quote that is never closed must not hide a directive such as `private`.
-    if (is_quoted) return http::items_of(list);
-    end_at(list.size());
-    return members;
+// Returns the header Age, or 0 if it is missing or no number.
+Duration age_of(const http::Message& response) {
+    const std::string_view age = response.header("age").value_or("");
+    return seconds_in(http::trimmed(age.substr(0, age.find_first_of(",;")))).value_or(Duration());
 }
+
+}  // namespace
 
 Directives directives_of(const http::Message& message, std::string_view header) {
     Directives found;
@@ -232,17 +246,6 @@ Directives directives_of(const http::Message& message, std::string_view header) 
             for (const std::string_view item : members_of(field.value))
                 read_directive(item, found);
     return found;
-}
-
-Duration age_of(const http::Message& response) {
-    const std::string_view age = response.header("age").value_or("");
-    return seconds_in(http::trimmed(age.substr(0, age.find_first_of(",;")))).value_or(Duration());
-}
-
-std::optional<int64_t> date_in(const http::Message& message, std::string_view header) {
-    const auto lines = std::ranges::count_if(
-        message.fields, [header](const auto& field) { return http::is_named(field.name, header); });
-    return lines == 1 ? http::parse_date(message.header(header).value_or("")) : std::nullopt;
 }
 
 std::optional<std::string> vary_of(const http::Message& response) {

@@ -36,14 +36,6 @@ struct Directives {
 // Requires: `header` is in lower case.
 Directives directives_of(const http::Message& message, std::string_view header = "cache-control");
 
-// Splits a list at the commas outside of quotes, trims the items, and drops empty items.
-std::vector<std::string_view> members_of(std::string_view list);
-// Returns the header Age, or 0 if it is missing or no number.
-Duration age_of(const http::Message& response);
-
-// Returns nullopt unless the message has exactly one such header, and it is a date.
-std::optional<int64_t> date_in(const http::Message& message, std::string_view header);
-
 // Returns the names that Vary lists: in lower case, sorted, and joined by commas. Returns nullopt
 // if no other request can match the response.
 std::optional<std::string> vary_of(const http::Message& response);

@@ -61,6 +61,35 @@ bool ends_stream(const nghttp2_frame_hd& header) {
            header.flags & NGHTTP2_FLAG_END_STREAM;
 }
 
+// These return views of `text`, whose names they change to lower case. They leave out the headers
+// that belong to a connection of HTTP/1.1. Requires: each line is well formed and ends in CR LF.
+std::vector<http::Field> request_fields(std::string& text, bool is_encrypted) {
+    std::string_view rest = text, line = http::cut(rest, "\r\n");
+    const std::string_view method = http::cut(line, " "), path = line.substr(0, line.rfind(' '));
+    std::vector<http::Field> fields{
+        {":method", method}, {":scheme", is_encrypted ? "https" : "http"}, {":path", path}};
+    add_lines(fields, text, rest);
+    const auto host = std::ranges::find(fields, Known::Host, &http::Field::known);
+    if (host == fields.end()) return fields;
+    host->name = ":authority";
+    std::rotate(fields.begin() + 3, host, host + 1);
+    return fields;
+}
+
+std::vector<http::Field> response_fields(std::string& text) {
+    std::string_view rest = text, line = http::cut(rest, "\r\n");
+    http::cut(line, " ");
+    std::vector<http::Field> fields{{":status", http::cut(line, " ")}};
+    add_lines(fields, text, rest);
+    return fields;
+}
+
+std::vector<http::Field> trailer_fields(std::string& text) {
+    std::vector<http::Field> fields;
+    add_lines(fields, text, text);
+    return fields;
+}
+
 }  // namespace
 
 void FieldReader::clear() {
@@ -116,33 +145,6 @@ std::optional<std::string> FieldReader::response() const {
 
 std::string FieldReader::trailers() const {
     return lines_.empty() ? std::string() : lines_.substr(2) + "\r\n";
-}
-
-std::vector<http::Field> request_fields(std::string& text, bool is_encrypted) {
-    std::string_view rest = text, line = http::cut(rest, "\r\n");
-    const std::string_view method = http::cut(line, " "), path = line.substr(0, line.rfind(' '));
-    std::vector<http::Field> fields{
-        {":method", method}, {":scheme", is_encrypted ? "https" : "http"}, {":path", path}};
-    add_lines(fields, text, rest);
-    const auto host = std::ranges::find(fields, Known::Host, &http::Field::known);
-    if (host == fields.end()) return fields;
-    host->name = ":authority";
-    std::rotate(fields.begin() + 3, host, host + 1);
-    return fields;
-}
-
-std::vector<http::Field> response_fields(std::string& text) {
-    std::string_view rest = text, line = http::cut(rest, "\r\n");
-    http::cut(line, " ");
-    std::vector<http::Field> fields{{":status", http::cut(line, " ")}};
-    add_lines(fields, text, rest);
-    return fields;
-}
-
-std::vector<http::Field> trailer_fields(std::string& text) {
-    std::vector<http::Field> fields;
-    add_lines(fields, text, text);
-    return fields;
 }
 
 struct Endpoint::Callbacks {

@@ -50,12 +50,6 @@ private:
     bool has_length_ = false;
 };
 
-// These return views of `text`, whose names they change to lower case. They leave out the headers
-// that belong to a connection of HTTP/1.1. Requires: each line is well formed and ends in CR LF.
-std::vector<http::Field> request_fields(std::string& text, bool is_encrypted);
-std::vector<http::Field> response_fields(std::string& text);
-std::vector<http::Field> trailer_fields(std::string& text);
-
 }  // namespace asterias::http2
 
 struct nghttp2_session;

@@ -213,12 +213,13 @@ bool stands_for_header(std::string_view name, std::string_view value) {
                      "x-amz-signedheaders x-amz-signature");
 }
 
-}  // namespace
-
+// Returns an empty name unless the host is known to begin with a bucket.
 std::string bucket_in_host(std::string_view host, const Hosts& hosts) {
     if (hosts.domains.empty() || http::is_own_host(host, hosts.names)) return {};
     return http::subdomain_of(host, hosts.domains).value_or("");
 }
+
+}  // namespace
 
 std::string name_under_localhost(std::string_view host, const Hosts& hosts) {
     if (http::is_own_host(host, hosts.names) || http::subdomain_of(host, hosts.domains)) return {};

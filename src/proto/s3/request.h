@@ -27,8 +27,6 @@ struct Hosts {
     std::string names{};    // of the node, which never begin with a bucket
 };
 
-// Returns an empty name unless the host is known to begin with a bucket.
-std::string bucket_in_host(std::string_view host, const Hosts& hosts);
 // For a host NAME.localhost of which nothing is known, returns NAME. Otherwise the name is empty.
 std::string name_under_localhost(std::string_view host, const Hosts& hosts);
 // For a host of which nothing is known, the buckets that it may begin with, in ascending order.

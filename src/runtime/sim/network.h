@@ -175,7 +175,6 @@ public:
     void cut(NodeIndex from, NodeIndex to);
     void heal(NodeIndex from, NodeIndex to);
     void heal_all();
-    bool is_cut(NodeIndex from, NodeIndex to) { return link(from, to).cut; }
     void clog(NodeIndex from, NodeIndex to, Duration duration);
     void break_streams(NodeIndex a, NodeIndex b, Farewell farewell);
     void set_identity_hook(IdentityHook hook) { identity_hook_ = std::move(hook); }

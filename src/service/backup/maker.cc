@@ -75,8 +75,12 @@ port::Task<Result<ReadChunk>> read_chunk(Shift& shift, GroupId group, stream::Ke
     }
 }
 
-}  // namespace
+// Checks that the store still has its files. A file that seems to be missing leads to a new backup,
+// and never to a deletion.
+// `shift` outlives the tasks, and their errors are those of the store. Threading: shard 0.
 
+// Checks that all chunks of the bases are listed, and reads some of them in turn. The next backup
+// then reuses no chunk that is lost.
 port::Task<Result<>> check_chunks(Shift& shift) {
     std::vector<StoredChunk> chunks;
     uint64_t all_bytes = 0;
@@ -115,6 +119,8 @@ port::Task<Result<>> check_chunks(Shift& shift) {
     co_return Result<>{};
 }
 
+// Looks for the newest backup and its segments, which a restore to the latest moment needs.
+// Requires: there is such a backup, and no other one is being made.
 port::Task<Result<>> check_segments(Shift& shift) {
     Progress& progress = shift.progress;
     const uint64_t timeline = progress.timeline.id, last = progress.stored_through;
@@ -144,6 +150,8 @@ port::Task<Result<>> check_segments(Shift& shift) {
     }
     co_return Result<>{};
 }
+
+}  // namespace
 
 port::Task<> watch_history(Shift& shift) {
     Backoff backoff(2 * shift.pace.segment, std::max(2 * shift.pace.segment, shift.pace.patrol));

@@ -10,20 +10,8 @@
 
 namespace asterias::backup {
 
-// Checks that the store still has its files. A file that seems to be missing leads to a new backup,
-// and never to a deletion.
-// `shift` outlives the tasks, and their errors are those of the store. Threading: shard 0.
-
-// Checks that all chunks of the bases are listed, and reads some of them in turn. The next backup
-// then reuses no chunk that is lost.
-port::Task<Result<>> check_chunks(Shift& shift);
-
-// Looks for the newest backup and its segments, which a restore to the latest moment needs.
-// Requires: there is such a backup, and no other one is being made.
-port::Task<Result<>> check_segments(Shift& shift);
-
 // Calls Shift::check_history() until the shift ends: often at first, because two copies of a
-// cluster that start together each find the store unchanged.
+// cluster that start together each find the store unchanged. `shift` outlives the task.
 port::Task<> watch_history(Shift& shift);
 
 class Maker {

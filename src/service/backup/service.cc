@@ -16,6 +16,7 @@
 #include "service/node/shard/node_shard.h"
 
 namespace asterias::backup {
+namespace {
 
 // Deletes expired files from the store.
 // 1. A file is deleted only if it precedes a recorded backup that alone covers the retention
@@ -23,11 +24,6 @@ namespace asterias::backup {
 // 2. Backups reuse only chunks of their predecessor, so no later one names such a file. A deletion
 //    is therefore safe at any time, also beside a running backup or by a deposed shipper.
 // Threading: shard 0.
-
-// Runs until the shift ends. Requires: it has begun, and the arguments outlive the task.
-port::Task<> run_pruner(Shift& shift, const Shipper& shipper);
-
-namespace {
 
 constexpr Duration kPrunerPoll = milliseconds(500);
 
@@ -157,8 +153,7 @@ port::Task<std::monostate> to_end(port::Task<> task) {
     co_return std::monostate();
 }
 
-}  // namespace
-
+// Runs until the shift ends. Requires: it has begun, and the arguments outlive the task.
 port::Task<> run_pruner(Shift& shift, const Shipper& shipper) {
     Backoff backoff(shift.pace.retry, std::max(shift.pace.retry, shift.pace.patrol));
     for (Instant due{}; shift.goes_on();) {
@@ -177,6 +172,8 @@ port::Task<> run_pruner(Shift& shift, const Shipper& shipper) {
         shift.note(shift.pruning_trouble, done);
     }
 }
+
+}  // namespace
 
 struct Service::Work {
     Work(const BackupParts& parts, Schedule schedule, stream::Timeline timeline)

@@ -55,7 +55,6 @@ public:
     // Opens the store, takes over the record, and loads the bases. Returns false if the shift has
     // ended before that.
     port::Task<bool> begin();
-    bool has_begun() const { return has_begun_; }
     bool is_for(const Schedule& ordered, const stream::Timeline& source_timeline) const;
     bool goes_on() const { return !is_over_ && !access.closing(); }
     void end() { is_over_ = true; }

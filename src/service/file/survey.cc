@@ -13,29 +13,11 @@
 #include "wire/members.h"
 
 namespace asterias::node {
-
-// Finds the files that lack chunks. Threading: shard 0.
-
-// Reads the manifest of each version and the sizes of its chunks, but no content. A file that is
-// replaced or deleted meanwhile does not count. `access` outlives the task.
-// Errors: Unavailable, Cancelled (`pace` has ended), Closed.
-port::Task<Result<std::optional<ContentFault>>> find_broken_files(ClusterAccess& access,
-                                                                  ComparePace pace);
-
-// Compares the IDs of the master keys of all nodes, for `asterias why`.
-// Threading: shard 0. The references must outlive the tasks.
-
-// The call between nodes, and its handler, which returns the IDs of this node's keys.
-inline constexpr std::string_view kMasterKeysCall = "master-keys";
-port::Task<Result<Bytes>> answer_master_keys(ClusterAccess& access, Registry& registry);
-
-// Returns a finding for each node that lacks a key that another node has.
-port::Task<std::vector<Finding>> find_missing_keys(ClusterAccess& access);
-
 namespace {
 
 constexpr size_t kBrokenFilesNamed = 10;
 
+// Finds the files that lack chunks. Threading: shard 0.
 class FileCheck {
 public:
     FileCheck(ClusterAccess& access, ComparePace pace) : access_(access), pace_(std::move(pace)) {}
@@ -177,6 +159,34 @@ Findings find_orphaned_chunks(ClusterAccess& access) {
     return {};
 }
 
+// Compares the IDs of the master keys of all nodes, for `asterias why`.
+// Threading: shard 0. The references must outlive the tasks.
+
+// The call between nodes. Its handler returns the IDs of this node's keys.
+constexpr std::string_view kMasterKeysCall = "master-keys";
+
+// Returns a finding for each node that lacks a key that another node has.
+port::Task<std::vector<Finding>> find_missing_keys(ClusterAccess& access) {
+    std::vector<Finding> found;
+    if (!access.cipher() || access.catalogue()->level < kv::Level::Packs) co_return found;
+    const auto answers = co_await access.call_reachable(kMasterKeysCall, {}, kKeysAnswerTime);
+    std::map<NodeId, std::vector<std::string>> ids_of;
+    std::map<std::string, NodeId> holder_of;
+    for (const auto& [node, answer] : answers) {
+        ids_of[node] = members::decode<MasterKeyIds>(answer).value_or(MasterKeyIds()).ids;
+        for (const std::string& id : ids_of[node])
+            holder_of.emplace(id, node);
+    }
+    for (const auto& [node, ids] : ids_of) {
+        const auto missing = std::ranges::find_if(holder_of, [&own = ids](const auto& key) {
+            return std::ranges::count(own, key.first) == 0;
+        });
+        if (missing != holder_of.end())
+            found.push_back(finding_of_missing_key(node, missing->first, missing->second));
+    }
+    co_return found;
+}
+
 port::Task<Result<Findings>> find_file_problems(ClusterAccess& access) {
     if (!access.group_of(kv::Facet::Files)) co_return find_orphaned_chunks(access);
     const kv::Reply reply = CO_TRY(co_await access.ask_facet(file::command_of(file::Survey())));
@@ -235,8 +245,9 @@ port::Task<Result<std::string>> find_locked_buckets(ClusterAccess& access) {
     co_return "the buckets with object lock " + join_first(locked, kBucketsNamed);
 }
 
-}  // namespace
-
+// Reads the manifest of each version and the sizes of its chunks, but no content. A file that is
+// replaced or deleted meanwhile does not count. `access` outlives the task.
+// Errors: Unavailable, Cancelled (`pace` has ended), Closed.
 port::Task<Result<std::optional<ContentFault>>> find_broken_files(ClusterAccess& access,
                                                                   ComparePace pace) {
     FileCheck check(access, std::move(pace));
@@ -254,26 +265,7 @@ port::Task<Result<Bytes>> answer_master_keys(ClusterAccess& access, Registry&) {
     co_return members::encode(own);
 }
 
-port::Task<std::vector<Finding>> find_missing_keys(ClusterAccess& access) {
-    std::vector<Finding> found;
-    if (!access.cipher() || access.catalogue()->level < kv::Level::Packs) co_return found;
-    const auto answers = co_await access.call_reachable(kMasterKeysCall, {}, kKeysAnswerTime);
-    std::map<NodeId, std::vector<std::string>> ids_of;
-    std::map<std::string, NodeId> holder_of;
-    for (const auto& [node, answer] : answers) {
-        ids_of[node] = members::decode<MasterKeyIds>(answer).value_or(MasterKeyIds()).ids;
-        for (const std::string& id : ids_of[node])
-            holder_of.emplace(id, node);
-    }
-    for (const auto& [node, ids] : ids_of) {
-        const auto missing = std::ranges::find_if(holder_of, [&own = ids](const auto& key) {
-            return std::ranges::count(own, key.first) == 0;
-        });
-        if (missing != holder_of.end())
-            found.push_back(finding_of_missing_key(node, missing->first, missing->second));
-    }
-    co_return found;
-}
+}  // namespace
 
 // Reports orphaned chunks, missing keys, and garbage collection or notifications that are overdue.
 

@@ -377,7 +377,6 @@ std::unexpected<Error> not_restorable(const Found& target, const Shortfall& shor
     return fail(shortfall.loss.empty() ? Errc::NotFound : Errc::Corrupt, std::move(text));
 }
 
-constexpr size_t kBatchBytes = 4 * 1024 * 1024, kBytesOfWrite = 32;
 constexpr Duration kStallRest = milliseconds(20);
 // A compaction that ends may free space.
 constexpr Duration kFullMost = seconds(5);
@@ -420,7 +419,6 @@ port::Task<Result<Replayed>> replay(Reader& reader, port::Engine& engine, Replay
 }
 
 void EngineWriter::add(kv::Write write) {
-    bytes_ += kBytesOfWrite + write.key.size() + write.record.size();
     if (!write.until.empty())
         batch_.del_range(std::move(write.key), std::move(write.until));
     else if (write.record.empty())
@@ -434,8 +432,6 @@ void EngineWriter::clear() {
     batch_.clear();
     add({Bytes::literal("a"), {}, Bytes::literal("{")});
 }
-
-bool EngineWriter::is_full() const { return bytes_ >= kBatchBytes; }
 
 port::Task<Result<>> EngineWriter::flush() {
     if (batch_.empty()) co_return Result<>();
@@ -452,7 +448,6 @@ port::Task<Result<>> EngineWriter::flush() {
         co_await rest_(kStallRest);
     }
     batch_.clear();
-    bytes_ = 0;
     co_return Result<>();
 }
 

@@ -104,14 +104,12 @@ public:
     void add(kv::Write write);
     // Deletes all content.
     void clear();
-    bool is_full() const;
     port::Task<Result<>> flush();
 
 private:
     port::Engine& engine_;
     const Rest rest_;
     port::EngineBatch batch_;
-    size_t bytes_ = 0;
 };
 
 }  // namespace asterias::restore

@@ -37,8 +37,8 @@ std::vector<GroupId> moved_copies(const catalogue::Catalogue& before,
     return moved;
 }
 
-}  // namespace
-
+// Returns a run that reaches beyond `after`. A replica may need a moment to learn of a commit, so
+// it asks several times. Errors: those of the source; Corrupt.
 port::Task<Result<stream::Run>> next_run(stream::Source& source, GroupId group, LogIndex after) {
     for (int tries = 0; tries < kEmptyRunsMax; ++tries) {
         stream::Run run = CO_TRY(co_await source.entries(group, after, kRunBytes));
@@ -50,6 +50,8 @@ port::Task<Result<stream::Run>> next_run(stream::Source& source, GroupId group, 
     co_return fail(Errc::Unavailable,
                    "the primary has not sent the newest entries of its group " + to_string(group));
 }
+
+}  // namespace
 
 Result<> SystemImage::take(const Bytes& key, const Bytes& record) {
     const Bytes prefix = kv::database_prefix(catalogue::kSystemKeyspace, 0);

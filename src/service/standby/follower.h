@@ -40,10 +40,6 @@ private:
     std::map<std::string, Bytes, std::less<>> values_, stored_pages_;  // by user key
 };
 
-// Returns a run that reaches beyond `after`. A replica may need a moment to learn of a commit, so
-// it asks several times. Errors: those of the source; Corrupt.
-port::Task<Result<stream::Run>> next_run(stream::Source& source, GroupId group, LogIndex after);
-
 // What outlives a follower.
 struct Tally {
     explicit Tally(Registry& registry);

@@ -31,11 +31,8 @@ kv::Command part_of(const Transaction& transaction, const Step& step,
     return command;
 }
 
-}  // namespace
-
-namespace {
 constexpr uint64_t kOwnStreams = uint64_t{1} << 62;  // above those of connections
-}
+}  // namespace
 
 // Shared, because the task that waits may be gone before the answers come.
 struct Exchange::Pending {

@@ -34,12 +34,13 @@ kv::Reply reply_with(std::string_view error) {
     return {kv::Reply::Kind::Error, 0, Bytes::copy(error), {}};
 }
 
-}  // namespace
-
+// True if the error tells nothing about the command, but about the cluster or other transactions.
 bool is_transient(const kv::Reply& error) {
     return is_error(error, kLocked) || is_error(error, kAborted) ||
            errors::is(error, errors::TryAgain, errors::ClusterDown, errors::Unknown, errors::Moved);
 }
+
+}  // namespace
 
 // A gateway attaches nothing to a command for the keyspace `default`, whose leader would have found
 // or stored the source itself.

@@ -93,7 +93,4 @@ private:
     bool has_stale_replies_ = false;  // the facets were unlocked after the script got their replies
 };
 
-// True if the error tells nothing about the command, but about the cluster or other transactions.
-bool is_transient(const kv::Reply& error);
-
 }  // namespace asterias::txn

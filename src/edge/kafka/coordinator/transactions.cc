@@ -26,14 +26,6 @@ namespace asterias::edge_kafka {
 // Threading: one shard.
 
 using Stripings = std::map<std::string, kv::Striping>;  // by the name of the topic
-// Divides the partitions into the lists for single calls, each with the group that it goes to.
-// Requires: `stripings` has the topics of all partitions.
-std::multimap<kv::Facet, std::vector<topic::Partition>> by_log_group(
-    const std::vector<consumer::Partition>& partitions, const Stripings& stripings);
-
-// Returns true if the ID has no decided transaction left. The store must outlive the task.
-port::Task<bool> finish_transaction(Store& store, execute::StreamId stream,
-                                    std::string transactional_id);
 
 namespace {
 
@@ -73,6 +65,22 @@ port::Task<std::optional<Stripings>> listed_stripings(Store& store, execute::Str
             stripings[listed.name] = listed.striping;
     }
     co_return stripings;
+}
+
+// Divides the partitions into the lists for single calls, each with the group that it goes to.
+// Requires: `stripings` has the topics of all partitions.
+std::multimap<kv::Facet, std::vector<topic::Partition>> by_log_group(
+    const std::vector<consumer::Partition>& partitions, const Stripings& stripings) {
+    constexpr size_t kPartitionsOfCall = 1024;
+    std::multimap<kv::Facet, std::vector<topic::Partition>> calls;
+    std::map<kv::Facet, std::vector<topic::Partition>*> last_of;
+    for (const consumer::Partition& one : partitions) {
+        const kv::Facet group = topic::group_of(one.topic, stripings.at(one.topic), one.index);
+        auto*& last = last_of[group];
+        if (!last || last->size() == kPartitionsOfCall) last = &calls.insert({group, {}})->second;
+        last->push_back({one.topic, one.index});
+    }
+    return calls;
 }
 
 std::vector<kv::Command> markers_of(const consumer::Decision& decision,
@@ -259,6 +267,16 @@ Code with_fencing(const Exchange& exchange, Code code, int16_t since) {
                                                                            : code;
 }
 
+// Returns true if the ID has no decided transaction left. The store must outlive the task.
+port::Task<bool> finish_transaction(Store& store, execute::StreamId stream,
+                                    std::string transactional_id) {
+    kv::Command command = consumer::command_of(consumer::ReadDecided{std::move(transactional_id)});
+    const kv::Reply reply = co_await store.run(std::move(command), stream);
+    auto found = consumer::result_of<consumer::ReadDecided>(reply);
+    if (!found || found->decisions.empty()) co_return found.has_value();
+    co_return co_await mark_and_complete(store, stream, std::move(found->decisions[0]));
+}
+
 port::Task<bool> finish_for(Exchange& exchange, const consumer::Writer& writer) {
     return finish_transaction(exchange.parts.store, exchange.stream(), writer.transactional_id);
 }
@@ -360,29 +378,6 @@ port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
 }
 
 }  // namespace
-
-std::multimap<kv::Facet, std::vector<topic::Partition>> by_log_group(
-    const std::vector<consumer::Partition>& partitions, const Stripings& stripings) {
-    constexpr size_t kPartitionsOfCall = 1024;
-    std::multimap<kv::Facet, std::vector<topic::Partition>> calls;
-    std::map<kv::Facet, std::vector<topic::Partition>*> last_of;
-    for (const consumer::Partition& one : partitions) {
-        const kv::Facet group = topic::group_of(one.topic, stripings.at(one.topic), one.index);
-        auto*& last = last_of[group];
-        if (!last || last->size() == kPartitionsOfCall) last = &calls.insert({group, {}})->second;
-        last->push_back({one.topic, one.index});
-    }
-    return calls;
-}
-
-port::Task<bool> finish_transaction(Store& store, execute::StreamId stream,
-                                    std::string transactional_id) {
-    kv::Command command = consumer::command_of(consumer::ReadDecided{std::move(transactional_id)});
-    const kv::Reply reply = co_await store.run(std::move(command), stream);
-    auto found = consumer::result_of<consumer::ReadDecided>(reply);
-    if (!found || found->decisions.empty()) co_return found.has_value();
-    co_return co_await mark_and_complete(store, stream, std::move(found->decisions[0]));
-}
 
 std::unique_ptr<edge::Worker> make_finisher(edge::Gateway& gateway) {
     return std::make_unique<Finisher>(gateway);

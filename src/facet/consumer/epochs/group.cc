@@ -47,11 +47,12 @@ std::vector<size_t> indexes_in(const Topics& topics, const Subscription& subscri
     return indexes;
 }
 
-}  // namespace
-
+// Whether two subscriptions are equal, apart from their matches.
 bool asks_the_same(const Subscription& one, const Subscription& other) {
     return one.names == other.names && one.pattern == other.pattern && one.user == other.user;
 }
+
+}  // namespace
 
 void Subscriptions::save() {
     bodies_.write_back(store_);

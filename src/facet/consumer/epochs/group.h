@@ -17,10 +17,6 @@ namespace asterias::consumer::epochs {
 
 // The subscriptions of one group during one command. Members with equal subscriptions share a
 // record, so a group's size is not members times topics.
-
-// Whether two subscriptions are equal, apart from their matches.
-bool asks_the_same(const Subscription& one, const Subscription& other);
-
 class Subscriptions {
 public:
     // `bytes` is kept at the total size of the records. The references outlive this object.

@@ -48,17 +48,7 @@ std::vector<Header> metadata_in(std::span<const Header> headers) {
     return metadata;
 }
 
-}  // namespace
-
-void announce(Store& store, const Bucket& bucket, const Entry& entry) {
-    const bool marks_folder = entry.key.ends_with('/') && entry.bytes == 0;
-    if (bucket.arrivals.empty() || marks_folder || is_in_draft_folder(entry.key)) return;
-    std::set<std::string_view> queues;
-    for (const ArrivalRule& rule : bucket.arrivals)
-        if (entry.key.starts_with(rule.prefix) && queues.insert(rule.queue).second)
-            add_to_outbox(store, rule.queue, message_of(bucket, entry, store.now_ms()));
-}
-
+// Adds a message to the end of an outbox, and creates the outbox if it is missing.
 void add_to_outbox(Store& store, const std::string& name, Bytes message) {
     const std::string key = key_of(Table::Outbox, name);
     auto outbox = store.get_as<Outbox>(key);
@@ -69,6 +59,17 @@ void add_to_outbox(Store& store, const std::string& name, Bytes message) {
     store.put_as(arrival_key(*outbox, outbox->end++), Arrival{store.now_ms(), std::move(message)});
     store.put_as(key, *outbox);
     ++store.head.totals.arrivals;
+}
+
+}  // namespace
+
+void announce(Store& store, const Bucket& bucket, const Entry& entry) {
+    const bool marks_folder = entry.key.ends_with('/') && entry.bytes == 0;
+    if (bucket.arrivals.empty() || marks_folder || is_in_draft_folder(entry.key)) return;
+    std::set<std::string_view> queues;
+    for (const ArrivalRule& rule : bucket.arrivals)
+        if (entry.key.starts_with(rule.prefix) && queues.insert(rule.queue).second)
+            add_to_outbox(store, rule.queue, message_of(bucket, entry, store.now_ms()));
 }
 
 kv::Reply take_arrivals(Store& store, const TakeArrivals& call) {

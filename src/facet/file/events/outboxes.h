@@ -14,8 +14,6 @@ namespace asterias::file {
 // Adds one message for each queue that the bucket's rules name for the key. Folder markers and the
 // unfinished output of jobs cause no message.
 void announce(Store& store, const Bucket& bucket, const Entry& entry);
-// Adds a message to the end of an outbox, and creates the outbox if it is missing.
-void add_to_outbox(Store& store, const std::string& name, Bytes message);
 // Removes messages from an outbox. The reply is an error if they are no longer at its front.
 kv::Reply take_arrivals(Store& store, const TakeArrivals& call);
 // Returns up to `count` outboxes whose queue names sort after `after`.

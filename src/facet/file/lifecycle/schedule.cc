@@ -10,19 +10,13 @@
 #include "facet/file/versioning.h"
 
 namespace asterias::file {
+namespace {
 
 // One step of a pass, which applies a bucket's rules to its uploads, objects and other versions, in
 // this order. A pass reads only the prefixes that rules name.
 // 1. A step carries over nothing but its position. It reads each version in the command that
 //    deletes it, so the decision sees the present rules, tags, locks and newer versions.
 // 2. Only Store::surely_passed_ms() makes something due.
-
-// Goes on until the records read and written reach `work`, and returns how many versions and
-// uploads have expired. Requires: Store::surely_passed_ms() and `work` are above 0.
-uint64_t advance_pass(Store& store, StoredBucket& bucket, const Lifecycle& lifecycle, Pass& pass,
-                      uint64_t work);
-
-namespace {
 
 class PassStep {
 public:
@@ -273,13 +267,15 @@ bool is_paused(Store& store, const Lifecycle& lifecycle, Visit& visit) {
     return visit.resumes_ms != 0;
 }
 
-}  // namespace
-
+// Goes on until the records read and written reach `work`, and returns how many versions and
+// uploads have expired. Requires: Store::surely_passed_ms() and `work` are above 0.
 uint64_t advance_pass(Store& store, StoredBucket& bucket, const Lifecycle& lifecycle, Pass& pass,
                       uint64_t work) {
     store.is_expiring = true;
     return PassStep(store, bucket, lifecycle, pass, work).run();
 }
+
+}  // namespace
 
 Lifecycle lifecycle_of(Store& store, uint64_t bucket_id) {
     const auto settings = store.get_as<Settings>(key_of(Table::Documents, bucket_id));

@@ -59,8 +59,9 @@ bool follows_use(const Catalogue& known, const catalogue::Keyspace& k) {
     return !k.owner && k.partitions == 0 && may_begin_move(known, k);
 }
 
-}  // namespace
-
+// Begins a move if holders and wanted partitions are still those of `known`. What an operator
+// has placed stays on its nodes. True if the move has begun. Errors: those of change_catalogue()
+// and with_move(). `access` outlives the task.
 port::Task<Result<bool>> begin_move(ClusterAccess& access, CataloguePtr known, KeyspaceId owner,
                                     std::vector<kv::Slots> targets) {
     std::set<NodeId> placed;
@@ -79,6 +80,8 @@ port::Task<Result<bool>> begin_move(ClusterAccess& access, CataloguePtr known, K
     }));
     co_return is_begun;
 }
+
+}  // namespace
 
 Orders::Sides Resharder::expired(const Catalogue& now, const catalogue::Keyspace& owner) {
     std::erase_if(retired_since_, [&now](const auto& one) { return !now.of(one.first); });

@@ -10,13 +10,6 @@ namespace asterias::node {
 
 // Takes the next step for the partitions of a keyspace (core/catalogue/partitions.h). Threading:
 // shard 0.
-
-// Begins a move if holders and wanted partitions are still those of `known`. What an operator
-// has placed stays on its nodes. True if the move has begun. Errors: those of change_catalogue()
-// and with_move(). `access` outlives the task.
-port::Task<Result<bool>> begin_move(ClusterAccess& access, CataloguePtr known, KeyspaceId owner,
-                                    std::vector<kv::Slots> targets);
-
 class Resharder {
 public:
     // The references outlive this.

@@ -10,14 +10,10 @@
 #include "service/cluster/home_shard.h"
 
 namespace asterias::node {
+namespace {
 
 // Reads the records or the changes of the source of a move (core/catalogue/changes.h). Threading:
 // it blocks, so it runs on a thread of the engine.
-
-// Errors: those of the engine; Corrupt; Conflict (the group is no longer tracked).
-Result<Slice> read_source(port::EngineSnapshot& view, const SliceOf& what);
-
-namespace {
 
 constexpr port::ScanLimit kSourceStep{.entries = 128, .bytes = 64 * 1024};
 constexpr size_t kRecordCost = 32, kSeekCost = 512;     // in bytes
@@ -147,6 +143,16 @@ port::Task<Result<Slice>> slice_of_results(port::Engine& engine, port::Shard& sh
     co_return slice;
 }
 
+// Errors: those of the engine; Corrupt; Conflict (the group is no longer tracked).
+Result<Slice> read_source(port::EngineSnapshot& view, const SliceOf& what) {
+    const catalogue::MoveCursor at = TRY(catalogue::decode_move_cursor(what.from));
+    const auto stored = TRY(view.get(catalogue::boundary_key(what.group).view()));
+    if (!stored || TRY(catalogue::decode_boundary(*stored)).tracked_since != at.since)
+        return fail(Errc::Conflict, "the keys of this group are no longer being moved");
+    if (what.part == SliceOf::Part::Changes) return read_changes(view, what, at);
+    return RecordReader(view, what, at).read();
+}
+
 // The requested data does not change after `what.index`, so any replica that has reached that index
 // can serve it. The snapshot must be taken while the replica is known to exist. A later scan could
 // run after the replica's state was deleted, and mistake the remains for the complete data.
@@ -215,15 +221,6 @@ Bytes encode_slice_of(const SliceOf& what) {
 }
 
 }  // namespace
-
-Result<Slice> read_source(port::EngineSnapshot& view, const SliceOf& what) {
-    const catalogue::MoveCursor at = TRY(catalogue::decode_move_cursor(what.from));
-    const auto stored = TRY(view.get(catalogue::boundary_key(what.group).view()));
-    if (!stored || TRY(catalogue::decode_boundary(*stored)).tracked_since != at.since)
-        return fail(Errc::Conflict, "the keys of this group are no longer being moved");
-    if (what.part == SliceOf::Part::Changes) return read_changes(view, what, at);
-    return RecordReader(view, what, at).read();
-}
 
 port::Task<Result<Slice>> read_local_slice(NodeShard& shard, SliceOf what) {
     const GroupId group = what.group;

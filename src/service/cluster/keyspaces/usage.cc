@@ -55,6 +55,20 @@ void add_up_ring(const catalogue::Keyspace& k, GroupUses& uses) {
     uses[k.group()] = sum;
 }
 
+// Returns the key with each byte that is not printable ASCII written as \xNN.
+std::string shown_key(std::string_view key) {
+    constexpr std::string_view kDigits = "0123456789abcdef";
+    std::string shown;
+    for (const char c : key) {
+        const auto byte = static_cast<uint8_t>(c);
+        if (byte >= ' ' && byte < 127 && c != '\\')
+            shown += c;
+        else
+            shown.append("\\x").append(1, kDigits[byte >> 4]).append(1, kDigits[byte & 15]);
+    }
+    return shown;
+}
+
 // Showing a hash tag or a truncated name needs the right to read all keys, as its key is unknown.
 void add_key(const HotKey& key, const catalogue::Keyspace& part, uint64_t amount,
              const MayRead& may_read, std::vector<Usage::Key>& keys) {
@@ -180,19 +194,6 @@ admin::KeyspaceUsage usage_of(const std::vector<const catalogue::Keyspace*>& hol
     keep_greatest(usage.hottest);
     keep_greatest(usage.largest);
     return usage;
-}
-
-std::string shown_key(std::string_view key) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    std::string shown;
-    for (const char c : key) {
-        const auto byte = static_cast<uint8_t>(c);
-        if (byte >= ' ' && byte < 127 && c != '\\')
-            shown += c;
-        else
-            shown.append("\\x").append(1, kDigits[byte >> 4]).append(1, kDigits[byte & 15]);
-    }
-    return shown;
 }
 
 port::Task<Result<admin::TransactionList>> list_transactions(ClusterAccess& access,

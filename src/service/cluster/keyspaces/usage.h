@@ -46,8 +46,6 @@ private:
 
 admin::KeyspaceUsage usage_of(const std::vector<const catalogue::Keyspace*>& holders,
                               const GroupUses& uses, const MayRead& may_read);
-// Returns the key with each byte that is not printable ASCII written as \xNN.
-std::string shown_key(std::string_view key);
 
 // Asks the leaders of all groups for their transactions in doubt. Threading: shard 0.
 

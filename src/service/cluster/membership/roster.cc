@@ -13,15 +13,9 @@
 #include "wire/admin/nodes.h"
 
 namespace asterias::node {
+namespace {
 
 // What each node holds, and what the balancer moves. Pure.
-
-admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options);
-// Why the copies of rings cannot leave that node, and the way out, or an empty text.
-std::string ring_obstacle_on(const catalogue::Catalogue& catalogue, NodeId node,
-                             const std::vector<NodeId>& up);
-
-namespace {
 
 constexpr double kSecondsOfAMove = 0.5;  // beside the time for its bytes
 
@@ -60,6 +54,15 @@ Held held_by(const ClusterView& seen, NodeId node, const BalanceOptions& options
         add_bytes(g.id, g.bytes, g.retiring == node ? std::min(g.sent, g.bytes) : 0);
     }
     return held;
+}
+
+// Why the copies of rings cannot leave that node, and the way out, or an empty text.
+std::string ring_obstacle_on(const catalogue::Catalogue& catalogue, NodeId node,
+                             const std::vector<NodeId>& up) {
+    for (const catalogue::Keyspace& k : catalogue.keyspaces)
+        if (std::ranges::count(k.ring.copies, node, &catalogue::RingCopy::node) > 0)
+            if (std::string stuck = ring_obstacle(catalogue, k, up); !stuck.empty()) return stuck;
+    return {};
 }
 
 admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member& m,
@@ -114,16 +117,6 @@ port::Task<ClusterView> survey_with_leaders(ClusterAccess& access, Surveyor& sur
     }
 }
 
-}  // namespace
-
-std::string ring_obstacle_on(const catalogue::Catalogue& catalogue, NodeId node,
-                             const std::vector<NodeId>& up) {
-    for (const catalogue::Keyspace& k : catalogue.keyspaces)
-        if (std::ranges::count(k.ring.copies, node, &catalogue::RingCopy::node) > 0)
-            if (std::string stuck = ring_obstacle(catalogue, k, up); !stuck.empty()) return stuck;
-    return {};
-}
-
 admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options) {
     admin::NodeList list;
     list.generation = seen.catalogue->generation;
@@ -147,6 +140,8 @@ admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options
     if (next) list.next = describe(view, *next);
     return list;
 }
+
+}  // namespace
 
 port::Task<Result<void>> Roster::store(ClusterAccess::Change change) {
     CO_TRY(co_await access_.change_catalogue(std::move(change)));

@@ -16,14 +16,9 @@
 #include "wire/admin/nodes.h"
 
 namespace asterias::node {
+namespace {
 
 // The plan of a recovery, as the operator sees it. Pure.
-
-// Everything but the outcome. `known` is the catalogue that the plan was made from.
-admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catalogue& known,
-                              WallTime now);
-
-namespace {
 
 using recovery::Fate;
 
@@ -198,8 +193,7 @@ Result<void> check_consent(const RecoveryOrder& order, const admin::Recovery& pl
     return {};
 }
 
-}  // namespace
-
+// Everything but the outcome. `known` is the catalogue that the plan was made from.
 admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catalogue& known,
                               WallTime now) {
     admin::Recovery told;
@@ -218,6 +212,8 @@ admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catal
     }
     return told;
 }
+
+}  // namespace
 
 port::Task<Result<Bytes>> Recoverer::answer() {
     const Identity& identity = access_.identity();

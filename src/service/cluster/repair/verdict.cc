@@ -21,14 +21,15 @@ size_t holders_of(const Digests& digests, const replica::Digest& digest) {
         std::ranges::count(digests, digest, [](const auto& entry) { return entry.second; }));
 }
 
-}  // namespace
-
+// Returns a text such as "node 1" or "nodes 1, 2 and 3".
 std::string nodes_text(const std::vector<NodeId>& nodes) {
     std::string text = nodes.size() == 1 ? "node " : "nodes ";
     for (size_t i = 0; i < nodes.size(); ++i)
         text += (i == 0 ? "" : i + 1 < nodes.size() ? ", " : " and ") + to_string(nodes[i]);
     return text;
 }
+
+}  // namespace
 
 Comparison comparison_of(const admin::GroupMembers& members) {
     Comparison comparison{GroupId(members.group), NodeId(members.leader)};

@@ -74,9 +74,6 @@ struct RepairStep {
 };
 RepairStep next_step(const FaultyCopy& copy, NodeId node, const admin::GroupMembers& members);
 
-// Returns a text such as "node 1" or "nodes 1, 2 and 3".
-std::string nodes_text(const std::vector<NodeId>& nodes);
-
 // The payloads of the calls `scrub` and `renew` (docs/internals/formats/repair.md). Threading:
 // values.
 

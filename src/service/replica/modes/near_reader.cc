@@ -95,11 +95,8 @@ kv::Context context_in(const Group& group) {
             .level = group.parts.host.level()};
 }
 
-}  // namespace
-
-namespace {
 constexpr size_t kTalliedMax = 1024;  // entries
-}
+}  // namespace
 
 // While the members change, a write may have been acknowledged by fewer than their majority.
 execute::Copies copies_of(const raft::Status& raft, dial::Mode mode) {
