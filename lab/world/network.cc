@@ -5,7 +5,6 @@
 #include <cmath>
 #include <cstdio>
 
-#include "lab/world/report.h"
 #include "runtime/sim/world.h"
 
 namespace asterias::lab {

@@ -3,7 +3,6 @@
 #include <array>
 
 #include "sim/world/topics/epoch_member.h"
-#include "sim/world/topics/kafka_client.h"
 
 namespace asterias::sim {
 

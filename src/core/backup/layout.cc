@@ -5,7 +5,6 @@
 #include <charconv>
 
 #include "base/ascii.h"
-#include "core/stream/types.h"
 
 namespace asterias::backup {
 namespace {

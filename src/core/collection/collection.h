@@ -14,7 +14,6 @@
 
 #include "core/store/run.h"
 #include "wire/reader.h"
-#include "wire/writer.h"
 
 namespace asterias::kv {
 

@@ -1,13 +1,10 @@
 #include "core/dht/kademlia.h"
 
 #include <algorithm>
-#include <bit>
-#include <optional>
 #include <ranges>
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "core/dht/messages.h"
 
 namespace asterias::dht {
 namespace {

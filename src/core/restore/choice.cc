@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <ranges>
 
 #include "base/checksum/crc32c.h"

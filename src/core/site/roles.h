@@ -10,8 +10,6 @@
 // Threading: pure functions.
 #pragma once
 
-#include <optional>
-
 #include "core/site/state.h"
 #include "core/stream/lineage.h"
 #include "core/stream/types.h"

@@ -5,7 +5,6 @@
 #include "base/mutant.h"
 #include "core/catalogue/changes.h"
 #include "core/recovery/plan.h"
-#include "core/standby/orders.h"
 #include "core/store/command.h"
 #include "core/store/items.h"
 #include "core/stream/rows.h"

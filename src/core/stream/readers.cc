@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "core/recovery/record.h"
-#include "core/stream/types.h"
 
 namespace asterias::stream {
 namespace {

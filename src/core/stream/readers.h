@@ -3,8 +3,6 @@
 // Threading: values.
 #pragma once
 
-#include <vector>
-
 #include "core/catalogue/catalogue.h"
 #include "core/stream/types.h"
 

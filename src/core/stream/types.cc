@@ -1,6 +1,5 @@
 #include "core/stream/types.h"
 
-#include <algorithm>
 #include <functional>
 
 namespace asterias::stream {

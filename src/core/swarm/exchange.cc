@@ -4,7 +4,6 @@
 #include <bit>
 
 #include "base/check.h"
-#include "core/peer/peer.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 

@@ -3,12 +3,10 @@
 #include <algorithm>
 
 #include "core/store/facet.h"
-#include "edge/dashboard/report.h"
 #include "facet/sql/servers.h"
 #include "service/cluster/health/status.h"
 #include "service/cluster/services.h"
 #include "service/names/view.h"
-#include "service/node/shard/node_shard.h"
 
 namespace asterias::dashboard {
 namespace {

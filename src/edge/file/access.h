@@ -10,7 +10,6 @@
 #pragma once
 
 #include <functional>
-#include <span>
 
 #include "edge/file/settings.h"
 #include "edge/shared/users/account.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/big_endian.h"
-#include "edge/file/files.h"
 #include "facet/chunk/calls.h"
 
 namespace asterias::edge {

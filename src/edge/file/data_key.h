@@ -6,7 +6,6 @@
 // Threading: one shard. The gateway's cipher outlives the key.
 #pragma once
 
-#include "base/byte_range.h"
 #include "edge/file/files.h"
 #include "edge/file/settings.h"
 #include "facet/file/envelope.h"

@@ -10,7 +10,6 @@
 #include "facet/queue/api.h"
 #include "facet/queue/request_batch.h"
 #include "facet/rights/check.h"
-#include "service/feed/channel.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge {

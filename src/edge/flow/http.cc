@@ -1,7 +1,6 @@
 #include "edge/flow/http.h"
 
 #include "edge/http/api.h"
-#include "edge/http/route.h"
 #include "facet/flow/requests.h"
 #include "proto/http/url.h"
 #include "wire/errors/kinds.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "edge/shared/users/logins.h"
 #include "facet/rights/check.h"
 #include "port/sync.h"
 #include "proto/http/request.h"

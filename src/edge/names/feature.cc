@@ -5,7 +5,6 @@
 #include "facet/names/search.h"
 #include "facet/rights/check.h"
 #include "facet/route/requests.h"
-#include "service/names/view.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge {

@@ -4,7 +4,6 @@
 
 #include "base/ascii.h"
 #include "edge/file/download.h"
-#include "edge/s3/call.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/browser/cors.h"
 #include "wire/json/json.h"

@@ -1,7 +1,6 @@
 // The selection of versions, the versioning of buckets, and deletions.
 #include "edge/s3/versions.h"
 
-#include "edge/s3/call.h"
 #include "edge/s3/rights/acls.h"
 #include "proto/s3/dates.h"
 #include "proto/s3/versions.h"

@@ -1,7 +1,5 @@
 #include "edge/shared/budgets.h"
 
-#include <algorithm>
-
 #include "edge/shared/client.h"
 #include "edge/shared/gateway.h"
 

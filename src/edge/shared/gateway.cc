@@ -4,7 +4,6 @@
 #include "edge/shared/caller.h"
 #include "edge/shared/users/permits.h"
 #include "proto/resp/errors.h"
-#include "service/feed/channel.h"
 
 namespace asterias::edge {
 namespace {

@@ -1,7 +1,6 @@
 #include "edge/webhdfs/tree.h"
 
 #include <algorithm>
-#include <map>
 
 namespace asterias::edge_webhdfs {
 namespace {

@@ -1,7 +1,6 @@
 #include "facet/across/plan.h"
 
 #include <algorithm>
-#include <map>
 #include <span>
 
 #include "base/mutant.h"

@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "core/store/items.h"
 #include "core/store/well_formed.h"
-#include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 
 namespace asterias::across {

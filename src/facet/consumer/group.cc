@@ -2,10 +2,8 @@
 
 #include <cstdio>
 #include <map>
-#include <set>
 
 #include "base/big_endian.h"
-#include "facet/consumer/change_log.h"
 #include "facet/consumer/epochs/calls.h"
 
 namespace asterias::consumer {

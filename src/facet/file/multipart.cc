@@ -6,7 +6,6 @@
 #include "facet/file/history.h"
 #include "facet/file/lifecycle/schedule.h"
 #include "facet/file/objects.h"
-#include "facet/file/store.h"
 #include "facet/file/versioning.h"
 
 namespace asterias::file {

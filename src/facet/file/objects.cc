@@ -9,7 +9,6 @@
 #include "facet/file/envelope.h"
 #include "facet/file/events/outboxes.h"
 #include "facet/file/history.h"
-#include "facet/file/store.h"
 #include "facet/file/versioning.h"
 
 namespace asterias::file {

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <map>
-#include <set>
 
 #include "core/collection/facet_store.h"
 #include "facet/flow/limits.def"

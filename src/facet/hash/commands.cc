@@ -1,5 +1,4 @@
 // Commands on hashes (t_hash.c of Redis 7.0).
-#include <charconv>
 #include <cmath>
 #include <limits>
 

@@ -1,6 +1,5 @@
 #include "facet/topic/store.h"
 
-#include "core/collection/collection.h"
 #include "core/recovery/jumps.h"
 #include "core/store/lease.h"
 

@@ -5,7 +5,6 @@
 // Threading: pure functions.
 #pragma once
 
-#include <optional>
 #include <string>
 
 #include "base/chain.h"

@@ -5,7 +5,6 @@
 
 #include "base/ascii.h"
 #include "proto/caching/limits.def"
-#include "proto/http/request.h"
 
 namespace asterias::caching {
 namespace {

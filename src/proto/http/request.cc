@@ -1,6 +1,5 @@
 #include "proto/http/request.h"
 
-#include <algorithm>
 #include <array>
 #include <chrono>
 

@@ -1,7 +1,6 @@
 #include "service/ap/links.h"
 
 #include "base/mutant.h"
-#include "wire/errors/kinds.h"
 
 namespace asterias::ap {
 namespace {

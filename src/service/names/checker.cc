@@ -6,7 +6,6 @@
 #include "facet/route/rules.h"
 #include "port/net.h"
 #include "port/sync.h"
-#include "service/names/parts.h"
 
 namespace asterias::names {
 namespace {

@@ -11,7 +11,6 @@
 #include "service/cluster/services.h"
 #include "service/names/keeper.h"
 #include "service/node/shard/journals.h"
-#include "service/node/shard/node_shard.h"
 #include "service/site/driver.h"
 #include "service/stream/local_source.h"
 #include "wire/reader.h"

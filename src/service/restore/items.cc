@@ -5,7 +5,6 @@
 #include "core/store/request_result.h"
 #include "facet/ap/cell.h"
 #include "facet/ap/key.h"
-#include "service/restore/replayer.h"
 
 namespace asterias::restore {
 namespace {

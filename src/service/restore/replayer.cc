@@ -10,7 +10,6 @@
 #include "core/trust/identity.h"
 #include "core/trust/trust.h"
 #include "port/co_try.h"
-#include "service/restore/reader.h"
 
 namespace asterias::restore {
 namespace {

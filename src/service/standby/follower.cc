@@ -2,10 +2,8 @@
 
 #include "core/site/state.h"
 #include "core/standby/keyspaces.h"
-#include "core/standby/orders.h"
 #include "core/stream/rows.h"
 #include "service/node/identity/keyspaces.h"
-#include "service/standby/groups.h"
 
 namespace asterias::standby {
 namespace {

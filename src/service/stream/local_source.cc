@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <deque>
 #include <map>
-#include <memory>
 #include <set>
 
 #include "core/stream/readers.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
 #include "service/node/shard/node_shard.h"
-#include "service/node/shard/shard_stream.h"
 #include "service/replica/leader/stream_pause.h"
 #include "service/stream/calls.h"
 #include "service/stream/limits.def"

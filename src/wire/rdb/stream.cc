@@ -7,7 +7,6 @@
 
 #include "base/ascii.h"
 #include "base/check.h"
-#include "wire/rdb/input.h"
 #include "wire/rdb/output.h"
 #include "wire/reader.h"
 

@@ -5,7 +5,6 @@
 #include <cmath>
 
 #include "wire/rdb/document.h"
-#include "wire/rdb/input.h"
 #include "wire/rdb/stream.h"
 
 namespace asterias::rdb {

@@ -5,7 +5,6 @@
 
 #include "base/ascii.h"
 #include "core/users/roles.h"
-#include "edge/kafka/exchange.h"
 #include "edge/kafka/handlers.h"
 #include "edge/shared/gateway.h"
 

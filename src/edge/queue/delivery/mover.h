@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "base/metrics.h"
-#include "edge/shared/feed/readers.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
 #include "facet/queue/api.h"

@@ -4,7 +4,6 @@
 
 #include "edge/shared/gateway.h"
 #include "edge/shared/worker.h"
-#include "service/feed/channel.h"
 
 namespace asterias::edge_queue {
 namespace {

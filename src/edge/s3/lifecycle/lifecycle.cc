@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "edge/s3/call.h"
 #include "edge/s3/lifecycle/document.h"
 #include "proto/http/url.h"
 

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "edge/s3/call.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/acl.h"
 

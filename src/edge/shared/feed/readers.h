@@ -11,7 +11,6 @@
 #include <optional>
 #include <string>
 
-#include "core/store/command.h"
 #include "edge/shared/context.h"
 #include "service/feed/reader.h"
 

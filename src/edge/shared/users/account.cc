@@ -1,6 +1,5 @@
 #include "edge/shared/users/account.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "core/users/owners/sql.h"

@@ -1,6 +1,5 @@
 #include <algorithm>
 
-#include "base/check.h"
 #include "engine/rocks/packs/collector_internal.h"
 #include "engine/rocks/packs/engine_internal.h"
 #include "engine/rocks/rocks_internal.h"

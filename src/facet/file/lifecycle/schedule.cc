@@ -3,10 +3,8 @@
 #include <set>
 
 #include "facet/file/history.h"
-#include "facet/file/lifecycle/rules.h"
 #include "facet/file/multipart.h"
 #include "facet/file/settings.h"
-#include "facet/file/store.h"
 #include "facet/file/versioning.h"
 
 namespace asterias::file {

@@ -4,10 +4,7 @@
 
 #include "core/catalogue/nodes.h"
 #include "core/site/phase.h"
-#include "core/transaction/ledger.h"
 #include "service/cluster/calls.h"
-#include "service/cluster/keyspaces/filler.h"
-#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

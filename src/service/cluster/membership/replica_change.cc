@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "service/cluster/home_shard.h"
-#include "service/cluster/membership/copies.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 

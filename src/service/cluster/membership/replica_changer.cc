@@ -1,7 +1,6 @@
 #include "service/cluster/membership/replica_changer.h"
 
 #include "service/cluster/calls.h"
-#include "service/cluster/membership/replica_change.h"
 
 namespace asterias::node {
 namespace {

@@ -5,12 +5,9 @@
 #include "base/text.h"
 #include "core/catalogue/rings.h"
 #include "service/cluster/balancer/balancer.h"
-#include "service/cluster/balancer/surveyor.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/repair/ledger.h"
 #include "service/node/identity/keyspaces.h"
-#include "service/node/shard/options.h"
-#include "wire/admin/nodes.h"
 
 namespace asterias::node {
 namespace {

@@ -6,14 +6,12 @@
 #include "base/time.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/rings.h"
-#include "core/recovery/plan.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/home_shard.h"
 #include "service/cluster/keyspaces/gossip.h"
 #include "service/cluster/repair/ledger.h"
 #include "service/node/identity/store.h"
-#include "wire/admin/nodes.h"
 
 namespace asterias::node {
 namespace {

@@ -2,7 +2,6 @@
 
 #include "base/backoff.h"
 #include "service/cluster/home_shard.h"
-#include "service/cluster/repair/verdict.h"
 
 namespace asterias::node {
 namespace {

@@ -7,7 +7,6 @@
 #include "service/cluster/repair/verdict.h"
 #include "service/node/identity/join.h"
 #include "service/node/identity/known_starts.h"
-#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

@@ -3,11 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "service/cluster/calls.h"
 #include "service/cluster/health/findings.h"
-#include "service/cluster/repair/renewal.h"
-#include "service/node/shard/node_shard.h"
-#include "service/node/shard/options.h"
 
 namespace asterias::node {
 namespace {

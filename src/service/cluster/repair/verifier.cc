@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "service/cluster/health/modes.h"
-#include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
 namespace {

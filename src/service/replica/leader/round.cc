@@ -4,7 +4,6 @@
 
 #include "core/catalogue/results.h"
 #include "core/store/command.h"
-#include "core/store/evaluation.h"
 #include "core/store/fence.h"
 #include "core/store/indexes/deadlines.h"
 #include "core/store/well_formed.h"
