@@ -6,18 +6,21 @@
 #include <algorithm>
 #include <optional>
 #include <string>
-#include <tuple>
+#include <vector>
 
 #include "wire/reader.h"
 #include "wire/writer.h"
 
-// Lists a struct's members in wire order. The pack `none` is always empty. It turns the functions
-// into templates, so that only the files that encode or decode the struct compile them.
-#define WIRE_FIELDS(...)                                                               \
-    auto fields(auto... none) { return std::tie(none... __VA_OPT__(, ) __VA_ARGS__); } \
-    auto fields(auto... none) const { return std::tie(none... __VA_OPT__(, ) __VA_ARGS__); }
+// Lists a struct's members in wire order. They go to a visitor, because a tuple of them takes
+// several times as long to compile.
+#define WIRE_FIELDS(...)                                            \
+    void wire_fields(const auto& visitor) { visitor(__VA_ARGS__); } \
+    void wire_fields(const auto& visitor) const { visitor(__VA_ARGS__); }
 
 namespace asterias::members {
+
+template <typename T>
+concept HasFields = requires(T& value) { value.wire_fields(0); };
 
 template <typename T>
 void write_member(wire::Writer& out, const T& value) {
@@ -25,8 +28,8 @@ void write_member(wire::Writer& out, const T& value) {
         out.bytes(value);
     } else if constexpr (std::is_scalar_v<T>) {
         out.varint(static_cast<uint64_t>(value));
-    } else if constexpr (requires { value.fields(); }) {
-        std::apply([&out](const auto&... all) { (write_member(out, all), ...); }, value.fields());
+    } else if constexpr (HasFields<T>) {
+        value.wire_fields([&](const auto&... all) { (write_member(out, all), ...); });
     } else if constexpr (requires { value.has_value(); }) {
         out.varint(value.has_value());
         if (value) write_member(out, *value);
@@ -47,8 +50,8 @@ void read_member(wire::Reader& in, T& value) {
         value = in.bytes().str();
     } else if constexpr (std::is_scalar_v<T>) {
         value = static_cast<T>(in.varint());
-    } else if constexpr (requires { value.fields(); }) {
-        std::apply([&in](auto&... all) { (read_member(in, all), ...); }, value.fields());
+    } else if constexpr (HasFields<T>) {
+        value.wire_fields([&](auto&... all) { (read_member(in, all), ...); });
     } else if constexpr (requires { value.has_value(); }) {
         if (in.varint() != 0) read_member(in, value.emplace());
     } else if constexpr (requires { T(value.value); }) {
@@ -74,8 +77,7 @@ template <typename T>
 std::optional<T> decode(const Bytes& bytes) {
     std::optional<T> value(std::in_place);
     wire::Reader in(bytes);
-    std::apply([&in](auto&... all) { ((in.at_end() ? void() : read_member(in, all)), ...); },
-               value->fields());
+    value->wire_fields([&](auto&... all) { ((in.at_end() ? void() : read_member(in, all)), ...); });
     if (!in.ok()) value.reset();
     return value;
 }

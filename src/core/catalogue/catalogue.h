@@ -32,6 +32,7 @@
 #include "core/store/facet.h"
 #include "core/store/level.h"
 #include "core/store/slot.h"
+#include "wire/members.h"
 
 namespace asterias::catalogue {
 
@@ -90,7 +91,7 @@ struct RingCopy {
 
     GroupId group() const { return GroupId(id.value + 1); }
     bool operator==(const RingCopy&) const = default;
-    auto fields(this auto& m) { return std::tie(m.id, m.node, m.life, m.zone, m.standing); }
+    WIRE_FIELDS(id, node, life, zone, standing)
 };
 
 struct Ring {
@@ -99,7 +100,7 @@ struct Ring {
     uint32_t owners = 0, next_owners = 0;
 
     bool operator==(const Ring&) const = default;
-    auto fields(this auto& m) { return std::tie(m.copies, m.owners, m.next_owners); }
+    WIRE_FIELDS(copies, owners, next_owners)
 };
 
 struct Keyspace {

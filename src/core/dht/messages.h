@@ -4,13 +4,13 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <variant>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "core/dht/limits.def"
+#include "wire/members.h"
 
 namespace asterias::dht {
 
@@ -26,7 +26,7 @@ struct Version {
     uint64_t count = 0;  // or 0 for no value
     uint64_t draw = 0;
     auto operator<=>(const Version&) const = default;
-    auto fields(this auto& self) { return std::tie(self.count, self.draw); }
+    WIRE_FIELDS(count, draw)
 };
 
 // Times are remaining durations, so clocks need not agree. An expired value is kept as long as an
@@ -35,9 +35,7 @@ struct Value {
     Version version{};
     uint64_t life_ms = 0, kept_ms = 0;
     std::string bytes{};
-    auto fields(this auto& self) {
-        return std::tie(self.version, self.life_ms, self.kept_ms, self.bytes);
-    }
+    WIRE_FIELDS(version, life_ms, kept_ms, bytes)
 };
 
 // Selects what a reply carries besides contacts. Repair is like Value, but for re-replication.
@@ -49,25 +47,21 @@ struct Find {
     Wanted wanted = Wanted::Contacts;
     std::string key{};
     Version known{};  // the reply has the value's bytes only if its version is newer
-    auto fields(this auto& self) {
-        return std::tie(self.request, self.position, self.wanted, self.key, self.known);
-    }
+    WIRE_FIELDS(request, position, wanted, key, known)
 };
 struct Found {
     static constexpr std::string_view kName = "contacts";
     uint64_t request = 0;
     std::vector<NodeId> contacts{}, providers{};
     Value value{};
-    auto fields(this auto& self) {
-        return std::tie(self.request, self.contacts, self.providers, self.value);
-    }
+    WIRE_FIELDS(request, contacts, providers, value)
 };
 struct Store {
     static constexpr std::string_view kName = "store";
     uint64_t request = 0;
     std::string key;
     Value value;
-    auto fields(this auto& self) { return std::tie(self.request, self.key, self.value); }
+    WIRE_FIELDS(request, key, value)
 };
 
 // How much of a file a provider has.
@@ -77,13 +71,13 @@ struct Provide {
     static constexpr std::string_view kName = "provide";
     uint64_t request = 0, position = 0;
     Holding holding = Holding::Nothing;
-    auto fields(this auto& self) { return std::tie(self.request, self.position, self.holding); }
+    WIRE_FIELDS(request, position, holding)
 };
 struct Stored {
     static constexpr std::string_view kName = "stored";
     uint64_t request = 0;
     bool had_room = false;
-    auto fields(this auto& self) { return std::tie(self.request, self.had_room); }
+    WIRE_FIELDS(request, had_room)
 };
 
 // The variant's index is the first byte of a datagram, so add new kinds at the end.

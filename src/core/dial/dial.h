@@ -3,11 +3,11 @@
 
 #include <optional>
 #include <string_view>
-#include <tuple>
 #include <vector>
 
 #include "base/ids.h"
 #include "core/dial/limits.def"
+#include "wire/members.h"
 
 namespace asterias::dial {
 
@@ -36,9 +36,7 @@ struct Choice {
     std::optional<uint64_t> deviation{};
 
     bool operator==(const Choice&) const = default;
-    auto fields(this auto& m) {
-        return std::tie(m.age_ms, m.lag, m.copies, m.reads, m.writes, m.is_strict, m.deviation);
-    }
+    WIRE_FIELDS(age_ms, lag, copies, reads, writes, is_strict, deviation)
     // Returns this choice, with its unset members taken from `other`.
     Choice over(const Choice& other) const;
 };
@@ -56,9 +54,7 @@ struct Terms {
     std::vector<NodeId> excused{};
 
     bool operator==(const Terms&) const = default;
-    auto fields(this auto& m) {
-        return std::tie(m.usual, m.keeps_siblings, m.unsynced_max, m.lag_ms, m.excused);
-    }
+    WIRE_FIELDS(usual, keeps_siblings, unsynced_max, lag_ms, excused)
 };
 
 // The log positions that a client has written and read. A read with the token sees nothing older.

@@ -4,7 +4,6 @@
 
 #include <optional>
 #include <string_view>
-#include <tuple>
 #include <variant>
 
 #include "core/peer/peer.h"
@@ -65,13 +64,13 @@ struct Claim {
     NodeId member;
     uint32_t lease;  // shrinks with each round and each hop, unless its member renews it
     auto operator<=>(const Claim&) const = default;
-    auto fields(this auto& m) { return std::tie(m.fitness, m.member, m.lease); }
+    WIRE_FIELDS(fitness, member, lease)
 };
 struct Claims {
     static constexpr std::string_view kName = "claims";
     std::vector<Claim> claims;
     bool is_reply;
-    auto fields(this auto& m) { return std::tie(m.claims, m.is_reply); }
+    WIRE_FIELDS(claims, is_reply)
 };
 
 // Elects the fittest members as super peers. Members agree eventually, not at every moment, and

@@ -85,7 +85,7 @@ private:
     uint64_t ticks_left_ = 0;
 };
 
-// The bytes of a protocol's messages: the place of the message in its variant, then its fields() as
+// The bytes of a protocol's messages: the place of the message in its variant, then its fields as
 // wire/members.h writes them. So a variant grows only at its end.
 template <typename Message>
 Bytes encode(const Message& message) {

@@ -1,1 +1,1 @@
-module(WARM DEPS base)
+module(WARM DEPS base wire)

@@ -11,11 +11,11 @@
 
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "base/ids.h"
 #include "core/placement/limits.def"
+#include "wire/members.h"
 
 namespace asterias::placement {
 
@@ -42,7 +42,7 @@ struct Voter {
     bool heard = true;  // the leader is in contact with this voter
     bool witness = false;
     bool operator==(const Voter&) const = default;
-    auto fields(this auto& self) { return std::tie(self.node, self.heard, self.witness); }
+    WIRE_FIELDS(node, heard, witness)
 };
 
 // A group, as its leader reports it.

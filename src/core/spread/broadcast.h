@@ -4,7 +4,6 @@
 
 #include <map>
 #include <string_view>
-#include <tuple>
 #include <variant>
 
 #include "core/peer/peer.h"
@@ -18,7 +17,7 @@ struct Notice {
     NoticeId id;  // unique among all members
     peer::Value body;
     uint32_t hops = 0;  // that it has made when it arrives
-    auto fields(this auto& m) { return std::tie(m.id, m.body, m.hops); }
+    WIRE_FIELDS(id, body, hops)
 };
 struct HeldNotice {
     Notice notice;  // as it is passed on
@@ -31,7 +30,7 @@ inline constexpr size_t kNoticesMax = 8192;
 struct Pull {
     static constexpr std::string_view kName = "pull";
     std::vector<NoticeId> known;
-    auto fields(this auto& m) { return std::tie(m.known); }
+    WIRE_FIELDS(known)
 };
 
 // Gossip. For some rounds after a notice has arrived, a member pushes it to random members.
@@ -63,17 +62,17 @@ private:
 struct Announce {
     static constexpr std::string_view kName = "announce";
     NoticeId id;
-    auto fields(this auto& m) { return std::tie(m.id); }
+    WIRE_FIELDS(id)
 };
 struct Graft {
     static constexpr std::string_view kName = "graft";
     NoticeId id;
-    auto fields(this auto& m) { return std::tie(m.id); }
+    WIRE_FIELDS(id)
 };
 struct Prune {
     static constexpr std::string_view kName = "prune";
     NoticeId id;  // of the duplicate
-    auto fields(this auto& m) { return std::tie(m.id); }
+    WIRE_FIELDS(id)
 };
 
 // Plumtree. The first notice floods all links, and a link that brings a duplicate becomes lazy: it

@@ -5,7 +5,6 @@
 
 #include <map>
 #include <string_view>
-#include <tuple>
 #include <variant>
 
 #include "core/peer/peer.h"
@@ -18,32 +17,30 @@ struct Query {
     peer::Value item;
     uint32_t hops, hops_max;
     bool wants_all = false;  // a flood then goes on beyond a holder
-    auto fields(this auto& m) {
-        return std::tie(m.origin, m.number, m.item, m.hops, m.hops_max, m.wants_all);
-    }
+    WIRE_FIELDS(origin, number, item, hops, hops_max, wants_all)
 };
 struct Flood {
     static constexpr std::string_view kName = "flood";
     Query query;
-    auto fields(this auto& m) { return std::tie(m.query); }
+    WIRE_FIELDS(query)
 };
 struct Walk {
     static constexpr std::string_view kName = "walk";
     Query query;
-    auto fields(this auto& m) { return std::tie(m.query); }
+    WIRE_FIELDS(query)
 };
 // From a walker to the origin, and back if the item is still wanted.
 struct CheckBack {
     static constexpr std::string_view kName = "check back";
     Query query;
-    auto fields(this auto& m) { return std::tie(m.query); }
+    WIRE_FIELDS(query)
 };
 struct Hit {
     static constexpr std::string_view kName = "hit";
     uint64_t number;
     NodeId holder;
     uint32_t hops;
-    auto fields(this auto& m) { return std::tie(m.number, m.holder, m.hops); }
+    WIRE_FIELDS(number, holder, hops)
 };
 
 class Search : public peer::Sender<std::variant<Flood, Walk, CheckBack, Hit>> {

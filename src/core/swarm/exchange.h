@@ -18,7 +18,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -76,18 +75,18 @@ struct AskManifest {
     static constexpr std::string_view kName = "ask manifest";
     std::string id;
     uint64_t offset = 0;
-    auto fields(this auto& self) { return std::tie(self.id, self.offset); }
+    WIRE_FIELDS(id, offset)
 };
 struct ManifestPart {
     static constexpr std::string_view kName = "manifest";
     bool is_last = false;
     Bytes bytes;
-    auto fields(this auto& self) { return std::tie(self.is_last, self.bytes); }
+    WIRE_FIELDS(is_last, bytes)
 };
 struct Join {
     static constexpr std::string_view kName = "join";
     std::string id;
-    auto fields(this auto& self) { return std::tie(self.id); }
+    WIRE_FIELDS(id)
 };
 
 struct Hello {
@@ -95,33 +94,33 @@ struct Hello {
     bool is_origin = false;
     std::vector<uint64_t> pieces{};  // one bit for each
     std::vector<NodeId> others{};    // some neighbours of the sender
-    auto fields(this auto& self) { return std::tie(self.is_origin, self.pieces, self.others); }
+    WIRE_FIELDS(is_origin, pieces, others)
 };
 // The sender has a slot free for one piece. The answer is Want or Decline.
 struct Offer {
     static constexpr std::string_view kName = "offer";
-    static std::tuple<> fields() { return {}; }
+    WIRE_FIELDS()
 };
 struct Want {
     static constexpr std::string_view kName = "want";
     uint32_t index = 0;
-    auto fields(this auto& self) { return std::tie(self.index); }
+    WIRE_FIELDS(index)
 };
 struct Decline {
     static constexpr std::string_view kName = "decline";
-    static std::tuple<> fields() { return {}; }
+    WIRE_FIELDS()
 };
 struct Piece {
     static constexpr std::string_view kName = "piece";
     uint32_t index = 0;
     Bytes bytes;
-    auto fields(this auto& self) { return std::tie(self.index, self.bytes); }
+    WIRE_FIELDS(index, bytes)
 };
 // It also confirms or cancels the upload of this piece.
 struct Have {
     static constexpr std::string_view kName = "have";
     uint32_t index = 0;
-    auto fields(this auto& self) { return std::tie(self.index); }
+    WIRE_FIELDS(index)
 };
 
 // The index is the first byte of a frame, so new kinds go to the end.

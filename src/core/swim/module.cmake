@@ -1,1 +1,1 @@
-module(WARM DEPS base core/peer)
+module(WARM DEPS base wire core/peer)

@@ -20,7 +20,6 @@
 #include <memory>
 #include <set>
 #include <string_view>
-#include <tuple>
 #include <variant>
 
 #include "base/bytes.h"
@@ -43,9 +42,7 @@ struct Update {
 
     bool is_gone() const { return state >= State::Dead; }
     size_t bytes_max() const { return 33 + card.size(); }
-    auto fields(this auto& m) {
-        return std::tie(m.member, m.incarnation, m.state, m.accuser, m.card);
-    }
+    WIRE_FIELDS(member, incarnation, state, accuser, card)
 };
 
 // One member's view of all members, and the updates that it still has to spread.
@@ -102,36 +99,36 @@ struct Ping {
     static constexpr std::string_view kName = "ping";
     uint64_t probe, digest;
     std::vector<Update> updates;
-    auto fields(this auto& m) { return std::tie(m.probe, m.digest, m.updates); }
+    WIRE_FIELDS(probe, digest, updates)
 };
 struct Ack {
     static constexpr std::string_view kName = "ack";
     uint64_t probe;
     std::vector<Update> updates;
-    auto fields(this auto& m) { return std::tie(m.probe, m.updates); }
+    WIRE_FIELDS(probe, updates)
 };
 struct PingFor {
     static constexpr std::string_view kName = "ping request";
     uint64_t probe;
     NodeId target;
-    auto fields(this auto& m) { return std::tie(m.probe, m.target); }
+    WIRE_FIELDS(probe, target)
 };
 struct Nack {
     static constexpr std::string_view kName = "nack";
     uint64_t probe;
-    auto fields(this auto& m) { return std::tie(m.probe); }
+    WIRE_FIELDS(probe)
 };
 struct Read {
     static constexpr std::string_view kName = "read";
     NodeId after;
     std::vector<uint64_t> digests;
-    auto fields(this auto& m) { return std::tie(m.after, m.digests); }
+    WIRE_FIELDS(after, digests)
 };
 struct Page {
     static constexpr std::string_view kName = "page";
     NodeId after;
     std::vector<Update> updates;
-    auto fields(this auto& m) { return std::tie(m.after, m.updates); }
+    WIRE_FIELDS(after, updates)
 };
 
 class Core : public peer::Sender<std::variant<Ping, Ack, PingFor, Nack, Read, Page>> {

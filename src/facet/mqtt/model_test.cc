@@ -114,7 +114,7 @@ struct Model {
             auto [number, state, manner, message] = page.deliveries.begin()[i];
             message.qos = manner.qos;
             message.retain = manner.retain;
-            ASSERT_TRUE(message.fields() == client.inbox.begin()[i].fields());
+            ASSERT_TRUE(members::encode(message) == members::encode(client.inbox.begin()[i]));
             if (prng.chance(0.2)) continue;
             if (manner.qos == 2) bench.run({Verb::Receive, 0, client.session, number});
             bench.run({Verb::Settle, 0, client.session, number, 1});

@@ -10,7 +10,8 @@ void write_again(const Message& message, const Terms& terms) {
     Chain out;
     if (!Replies(out, terms).publish(message, {message.qos, message.retain}, 1)) return;
     const auto again = read_publish(read_frame(out.flatten(), 0, false).value(), terms);
-    CHECK(again && again->message.fields() == message.fields(), "a message survives its packet");
+    CHECK(again && members::encode(again->message) == members::encode(message),
+          "a message survives its packet");
 }
 
 void read_all(const Bytes& input) {

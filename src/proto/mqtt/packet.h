@@ -7,12 +7,12 @@
 #include <expected>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "base/bytes.h"
 #include "proto/mqtt/limits.def"
+#include "wire/members.h"
 
 namespace asterias::mqtt {
 
@@ -106,10 +106,7 @@ struct Message {
     std::optional<uint32_t> expiry_s{};
 
     size_t bytes() const { return topic.size() + payload.size() + properties.size(); }
-    auto fields(this auto& self) {
-        return std::tie(self.topic, self.payload, self.properties, self.qos, self.retain,
-                        self.expiry_s);
-    }
+    WIRE_FIELDS(topic, payload, properties, qos, retain, expiry_s)
 };
 
 // Returns the names and values of the user properties, as slices of the message.
@@ -124,9 +121,7 @@ struct Options {
     Retained retained = Retained::Always;
     uint32_t id = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.qos, self.no_local, self.keeps_retain, self.retained, self.id);
-    }
+    WIRE_FIELDS(qos, no_local, keeps_retain, retained, id)
 };
 
 // The encoded user property with which a bridge of Asterias marks its CONNECT in MQTT 5.

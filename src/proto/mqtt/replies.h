@@ -11,6 +11,7 @@
 
 #include "base/chain.h"
 #include "proto/mqtt/packet.h"
+#include "wire/members.h"
 
 namespace asterias::mqtt {
 
@@ -55,7 +56,7 @@ struct Manner {
 
     // One more of its subscriptions matches.
     void add(const Options& options, const Message& message);
-    auto fields(this auto& self) { return std::tie(self.qos, self.retain, self.subscription_ids); }
+    WIRE_FIELDS(qos, retain, subscription_ids)
 };
 
 // The aliases that a server has given on one connection. The first topics keep them.

@@ -10,13 +10,13 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/result.h"
 #include "proto/records/codec.h"
 #include "proto/records/limits.def"
+#include "wire/members.h"
 
 namespace asterias::records {
 
@@ -27,7 +27,7 @@ struct Producer {
     int64_t id = -1;  // negative if the batch has no sequence numbers
     int16_t epoch = -1;
     bool operator==(const Producer&) const = default;
-    auto fields(this auto& self) { return std::tie(self.id, self.epoch); }
+    WIRE_FIELDS(id, epoch)
 };
 
 struct Head {
@@ -86,7 +86,7 @@ struct TimeRange {
     int64_t first = INT64_MIN, last = INT64_MAX;
 
     bool admits(int64_t time) const { return time == kNoTime || (first <= time && time <= last); }
-    auto fields(this auto& self) { return std::tie(self.first, self.last); }
+    WIRE_FIELDS(first, last)
 };
 // What a node or a topic demands of each record.
 struct Demands {

@@ -23,16 +23,14 @@ struct Message {
     Bytes bytes{};
     std::vector<uint16_t> ports{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.kind, self.number, self.bytes, self.ports);
-    }
+    WIRE_FIELDS(kind, number, bytes, ports)
 };
 
 struct Named {
     std::string name;
     Bytes content;
 
-    auto fields(this auto& self) { return std::tie(self.name, self.content); }
+    WIRE_FIELDS(name, content)
 };
 
 // The choices of the operator.
@@ -47,10 +45,7 @@ struct Policy {
     // If this folder exists, programs with a lasting directory see it as /run/asterias.
     std::string published{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.user, self.nice, self.directories, self.allowed, self.hidden,
-                        self.marks, self.published);
-    }
+    WIRE_FIELDS(user, nice, directories, allowed, hidden, marks, published)
 };
 
 // A port::Launch under a policy.
@@ -65,11 +60,8 @@ struct Plan {
     uint64_t deadline_ns = 0, disk_bytes = 0;
     bool erases = false;
 
-    auto fields(this auto& self) {
-        return std::tie(self.policy, self.command, self.environment, self.inputs, self.paths,
-                        self.directory, self.memory_bytes, self.processes, self.ports,
-                        self.has_network, self.deadline_ns, self.disk_bytes, self.erases);
-    }
+    WIRE_FIELDS(policy, command, environment, inputs, paths, directory, memory_bytes, processes,
+                ports, has_network, deadline_ns, disk_bytes, erases)
 };
 
 inline constexpr size_t kLengthBytes = 4;

@@ -13,7 +13,7 @@ struct CallMessage {
     bool is_answer = false;
     uint64_t number = 0, operation = 0;
     Bytes body;
-    auto fields(this auto& m) { return std::tie(m.is_answer, m.number, m.operation, m.body); }
+    WIRE_FIELDS(is_answer, number, operation, body)
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "service/agent/part.h"
+#include "wire/members.h"
 
 namespace asterias::agent {
 
@@ -14,7 +15,7 @@ public:
     struct Entry {
         uint64_t messages = 0;
         std::optional<uint32_t> hops;  // after which the operation has first arrived here
-        auto fields(this auto& m) { return std::tie(m.messages, m.hops); }
+        WIRE_FIELDS(messages, hops)
     };
 
     void sent(uint64_t operation) { ++at(operation).messages; }

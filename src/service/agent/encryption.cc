@@ -20,7 +20,7 @@ struct Hello {
     uint64_t nonce = 0, recipient = 0;  // a life
     NodeId sender;
     Channel channel{};
-    auto fields(this auto& m) { return std::tie(m.nonce, m.recipient, m.sender, m.channel); }
+    WIRE_FIELDS(nonce, recipient, sender, channel)
 };
 
 }  // namespace

@@ -5,12 +5,13 @@
 #include "core/spread/broadcast.h"
 #include "service/agent/agent.h"
 #include "service/agent/calls.h"
+#include "wire/members.h"
 
 namespace asterias::agent {
 
 struct Event {
     std::string origin, name, payload;
-    auto fields(this auto& m) { return std::tie(m.origin, m.name, m.payload); }
+    WIRE_FIELDS(origin, name, payload)
 };
 
 class Events final : public Part {

@@ -21,9 +21,7 @@ struct Card {
     std::vector<std::string> tags;
     std::vector<uint32_t> keys;
     bool is_super_peer = false;
-    auto fields(this auto& m) {
-        return std::tie(m.life, m.name, m.site, m.ip, m.port, m.tags, m.keys, m.is_super_peer);
-    }
+    WIRE_FIELDS(life, name, site, ip, port, tags, keys, is_super_peer)
 };
 
 Result<void> change(Labels& labels, const std::string& word) {

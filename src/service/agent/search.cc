@@ -11,7 +11,7 @@ constexpr size_t kFoundInPage = 100;
 struct IndexPage {
     peer::Members found;  // if it is full, the search goes on behind the last
     uint64_t searched = 0;
-    auto fields(this auto& m) { return std::tie(m.found, m.searched); }
+    WIRE_FIELDS(found, searched)
 };
 
 constexpr uint32_t kTtlMax = 255;

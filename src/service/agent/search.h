@@ -6,6 +6,7 @@
 #include "service/agent/calls.h"
 #include "service/agent/catalogue.h"
 #include "service/agent/site.h"
+#include "wire/members.h"
 
 namespace asterias::agent {
 
@@ -21,12 +22,12 @@ private:
     struct Report {
         uint64_t life = 0, number = 0;
         Words attributes;
-        auto fields(this auto& m) { return std::tie(m.life, m.number, m.attributes); }
+        WIRE_FIELDS(life, number, attributes)
     };
     struct Question {
         std::string conditions;
         NodeId after;
-        auto fields(this auto& m) { return std::tie(m.conditions, m.after); }
+        WIRE_FIELDS(conditions, after)
     };
     using Message = std::variant<Report, Question>;
     struct Search;

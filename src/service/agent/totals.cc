@@ -21,7 +21,7 @@ struct TotalQuestion {
     int64_t rounds_left = 0;
     uint32_t hops = 0;
     Bytes share;
-    auto fields(this auto& m) { return std::tie(m.name, m.rounds_left, m.hops, m.share); }
+    WIRE_FIELDS(name, rounds_left, hops, share)
 };
 
 Bytes share_bytes(const gossip::Aggregate::Message& message) {

@@ -10,6 +10,7 @@
 #include "facet/ap/rules.h"
 #include "service/ap/exchange.h"
 #include "wire/errors/kinds.h"
+#include "wire/members.h"
 
 namespace asterias::ap {
 namespace {
@@ -58,7 +59,7 @@ public:
     // A cursor has the key at which to go on, and the element if it is within that key.
     struct PageCursor {
         Bytes key{}, element{};
-        auto fields(this auto& m) { return std::tie(m.key, m.element); }
+        WIRE_FIELDS(key, element)
     };
 
     SavedPage(Links& links, Copies copies, int64_t now_ms, Instant deadline)

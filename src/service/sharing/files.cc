@@ -19,9 +19,7 @@ struct Record {
     uint64_t rate = 0;
     bool is_origin = false;
     Bytes manifest;
-    auto fields(this auto& m) {
-        return std::tie(m.format, m.path, m.id, m.rate, m.is_origin, m.manifest);
-    }
+    WIRE_FIELDS(format, path, id, rate, is_origin, manifest)
 };
 
 constexpr Duration kGuestTimeout = seconds(15);

@@ -21,7 +21,7 @@ constexpr uint64_t kBlockBytes = 4096;
 
 struct Spooled {
     Words command;
-    auto fields(this auto& m) { return std::tie(m.command); }
+    WIRE_FIELDS(command)
 };
 
 std::string file_name(Spool::Key key, const Spool::Entry& entry) {

@@ -13,7 +13,7 @@ constexpr Duration kLinksEvery = seconds(5), kSaveEvery = seconds(5);
 
 struct SavedNames {
     std::vector<Bytes> entries;
-    auto fields(this auto& m) { return std::tie(m.entries); }
+    WIRE_FIELDS(entries)
 };
 
 // As far as DNS shows it.

@@ -11,16 +11,15 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 #include "wire/json/json.h"
 #include "wire/json/writer.h"
 
-#define JSON_FIELDS(...)                                          \
-    static constexpr std::string_view kFieldNames = #__VA_ARGS__; \
-    auto field_values() { return std::tie(__VA_ARGS__); }         \
-    auto field_values() const { return std::tie(__VA_ARGS__); }
+#define JSON_FIELDS(...)                                            \
+    static constexpr std::string_view kFieldNames = #__VA_ARGS__;   \
+    void json_fields(const auto& visitor) { visitor(__VA_ARGS__); } \
+    void json_fields(const auto& visitor) const { visitor(__VA_ARGS__); }
 
 namespace asterias::admin {
 
@@ -44,8 +43,7 @@ std::string_view alias_of(std::string_view name);
 template <class T>
 void for_each_field(T& record, const auto& visit) {
     std::string_view names = T::kFieldNames;
-    std::apply([&](auto&... members) { (visit(take_name(names), members), ...); },
-               record.field_values());
+    record.json_fields([&](auto&... members) { (visit(take_name(names), members), ...); });
 }
 
 template <class T>

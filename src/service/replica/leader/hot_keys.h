@@ -3,12 +3,12 @@
 // halves the counts every few seconds. Threading: pure.
 #pragma once
 
-#include <tuple>
 #include <vector>
 
 #include "base/prng.h"
 #include "base/time.h"
 #include "core/store/command.h"
+#include "wire/members.h"
 
 namespace asterias::replica {
 
@@ -19,7 +19,7 @@ struct HotKey {
     bool is_tag = false;
     uint64_t percent = 0;  // a lower bound on the key's share of the commands
     bool operator==(const HotKey&) const = default;
-    auto fields(this auto& self) { return std::tie(self.name, self.is_tag, self.percent); }
+    WIRE_FIELDS(name, is_tag, percent)
 };
 
 class HotKeys {
