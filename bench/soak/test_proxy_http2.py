@@ -87,12 +87,12 @@ def serve_page(handler: Handler) -> None:
 def test_chromium_loads_a_page_over_http2(front: Site, tmp_path: pathlib.Path) -> None:
     """Chromium loads a page over HTTP/2 and opens a WebSocket, and grpcurl streams both ways."""
     front.add().act = serve_page
-    options = ["--headless", "--no-sandbox", "--disable-gpu", "--no-proxy-server"]
+    options = ["--no-sandbox", "--disable-gpu", "--no-proxy-server"]
     options += [f"--user-data-dir={tmp_path}/profile", "--ignore-certificate-errors"]
     options += ["--disable-background-networking"]
     options += [f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {HOST}"]
     url = f"https://{encrypt(front, tmp_path)}/"
-    page = run(*options, "--dump-dom", url, program="chromium", timeout=120).stdout
+    page = run(*options, "--dump-dom", url, program="chromium-headless-shell", timeout=120).stdout
     found = re.search(r'<pre id="out">(.+)</pre>', page)
     assert found, page
     expected = {"right": PARTS, "echoed": True, "socket": "hi", "protocols": ["h2"]}

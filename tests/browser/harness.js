@@ -23,7 +23,7 @@ export const WIDE = { width: 1440, height: 1064 };
 export const NARROW = { width: 375, height: 812 };
 
 export const browser = await chromium.launch({
-  executablePath: "/usr/bin/chromium",
+  executablePath: "/usr/bin/chromium-headless-shell",
   chromiumSandbox: process.getuid() !== 0, // Chromium refuses its sandbox to root
   args: [
     "--no-proxy-server",

@@ -1,7 +1,6 @@
 """The figures of `asterias lab` agree with their references, and `--view` writes a page."""
 import json
 import re
-import shutil
 import subprocess
 
 import pytest
@@ -94,10 +93,9 @@ def test_a_page_holds_the_whole_run_loads_nothing_and_does_not_change_the_run(wo
     assert re.search(r"hash \w+", done.stdout)[0] in run(*simulation, "--hash").stdout
 
 
-@pytest.mark.skipif(not shutil.which("chromium"), reason="chromium is not installed")
 def test_a_page_opens_on_the_run_with_faults_and_ends_as_the_table_does(workdir):
     page = workdir / "replay.html"
-    browser = ["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--dump-dom"]
+    browser = ["chromium-headless-shell", "--no-sandbox", "--disable-gpu", "--dump-dom"]
     browser += ["--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND"]
     browser += [f"--user-data-dir={workdir}/profile", f"{page.as_uri()}#step=99999"]
     for name, *parts in (
