@@ -27,14 +27,7 @@ public:
     Writer& u16(uint16_t v) { return fixed(v); }
     Writer& u32(uint32_t v) { return fixed(v); }
     Writer& u64(uint64_t v) { return fixed(v); }
-    Writer& varint(uint64_t v) {
-        while (v >= 0x80) {
-            out_.push_back(static_cast<uint8_t>(v | 0x80));
-            v >>= 7;
-        }
-        out_.push_back(static_cast<uint8_t>(v));
-        return *this;
-    }
+    Writer& varint(uint64_t v) { return v < 0x80 ? u8(static_cast<uint8_t>(v)) : long_varint(v); }
     Writer& bytes(std::string_view text) {
         varint(text.size());
         out_.append(text);
@@ -64,6 +57,7 @@ private:
         std::memcpy(out_.extend(sizeof v), &v, sizeof v);
         return *this;
     }
+    Writer& long_varint(uint64_t v);
     void link(const Bytes& bytes);
 
     BytesBuilder out_;
