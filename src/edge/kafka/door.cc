@@ -87,6 +87,16 @@ bool needs_user(ApiKey key) {
            key != ApiKey::SaslAuthenticate;
 }
 
+// Only the codecs of these two APIs are optimised in every build, because serve_any() is cold.
+port::Task<> serve(Exchange& exchange) {
+    const auto& quota = exchange.line->allowance;
+    if (exchange.api.key == ApiKey::Produce)
+        return serve_with(quota ? produce_within_quota : serve_produce, exchange);
+    if (exchange.api.key == ApiKey::Fetch)
+        return serve_with(quota ? fetch_within_quota : serve_fetch, exchange);
+    return serve_any(exchange);
+}
+
 port::Task<> run_exchange(std::shared_ptr<Exchange> exchange) {
     co_await serve(*exchange);
     exchange->may_hold(exchange->out.size());

@@ -1,27 +1,8 @@
 #include "edge/kafka/handlers.h"
 
-#include "edge/kafka/rights/quotas.h"
-
 namespace asterias::edge_kafka {
-namespace {
 
-template <typename Request>
-port::Task<> serve_with(port::Task<typename Request::Answer> (*handler)(Exchange&, Request),
-                        Exchange& exchange) {
-    auto request = kafka::read_message<Request>(exchange.in, exchange.version);
-    if (!exchange.in.ok()) co_return;
-    exchange.count_elements();
-    auto response = co_await handler(exchange, std::move(request));
-    if (exchange.has_response) write_message(exchange.out, exchange.version, std::move(response));
-}
-
-}  // namespace
-
-port::Task<> serve(Exchange& exchange) {
-    if (exchange.line->allowance) {
-        if (exchange.api.key == ApiKey::Produce) return serve_with(produce_within_quota, exchange);
-        if (exchange.api.key == ApiKey::Fetch) return serve_with(fetch_within_quota, exchange);
-    }
+port::Task<> serve_any(Exchange& exchange) {
 #define SHARED(...)
 #define API(number, name, space, ...) \
     if (exchange.api.key == ApiKey::name) return serve_with(serve_##space, exchange);
