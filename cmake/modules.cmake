@@ -102,17 +102,19 @@ function(targets_of out)
 endfunction()
 
 # module([COLD [name...]] [WARM [name...]] [DEPS module...] [HEAVY target...] [TEST_DEPS module...]
-#        [TEST_HEAVY target...] [WARM_TESTS])
+#        [TEST_HEAVY target...] [WARM_TESTS] [CATCHES])
 #   COLD, WARM  these files (without .cc) and folders are optimised less (precompiled.cmake).
 #          Without a name, the keyword stands for all other files of the module.
 #   DEPS   modules whose headers this module may include; linked PUBLIC.
 #   HEAVY  outside libraries of this module only; linked PRIVATE, they never leak into a header.
 #   TEST_DEPS, TEST_HEAVY  more of both for this module's tests, of any layer.
 #   WARM_TESTS  the tests spend their time in their own code, so that code is optimised too.
+#   CATCHES  the module catches exceptions, although its layer does not (precompiled.cmake).
 # The module's name is its folder without src/. Its *_test.cc become one test program, and each
 # *_fuzz.cc a fuzzer.
 function(module)
-  cmake_parse_arguments(M "WARM_TESTS" "" "COLD;WARM;DEPS;HEAVY;TEST_DEPS;TEST_HEAVY" ${ARGN})
+  cmake_parse_arguments(M "WARM_TESTS;CATCHES" "" "COLD;WARM;DEPS;HEAVY;TEST_DEPS;TEST_HEAVY"
+                        ${ARGN})
   file(RELATIVE_PATH dir ${CMAKE_SOURCE_DIR} ${CMAKE_CURRENT_LIST_DIR})
   string(REGEX REPLACE "^src/" "" name ${dir})
   string(REGEX REPLACE "/.*" "" layer ${name})
@@ -126,6 +128,9 @@ function(module)
                           "{${MAY_${layer}}} (ARCHITECTURE.md, Layers)")
     endif()
   endforeach()
+  if(M_CATCHES)
+    set(layer standard)  # the layer's precompiled header would not fit
+  endif()
   targets_of(libs ${M_DEPS})
   targets_of(test_libs ${M_TEST_DEPS})
 
@@ -142,6 +147,9 @@ function(module)
   endif()
   add_library(asterias_${id} STATIC ${units})
   set_property(TARGET asterias_${id} PROPERTY MODULE_DEPS ${libs})
+  if(NOT layer IN_LIST LAYERS_WITHOUT_UNWINDING)
+    set_property(GLOBAL APPEND PROPERTY ASTERIAS_UNWINDING asterias_${id})
+  endif()
   set(include_root .)
   if(dir MATCHES "^src/")
     set(include_root src)
@@ -150,7 +158,7 @@ function(module)
   target_link_libraries(asterias_${id} PUBLIC ${libs} PRIVATE ${M_HEAVY})
 
   # Link test: the whole module with only what it declares (FoundationDB's trick).
-  add_executable(link_${id} EXCLUDE_FROM_ALL cmake/empty_main.cc)
+  add_executable(link_${id} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:empty_main>)
   target_link_libraries(link_${id} PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,asterias_${id}>")
   set_property(GLOBAL APPEND PROPERTY ASTERIAS_LINK_TESTS link_${id})
 
@@ -223,6 +231,7 @@ function(embed_files target header function)
   target_sources(${target} PRIVATE ${out})
 endfunction()
 
+add_library(empty_main OBJECT EXCLUDE_FROM_ALL cmake/empty_main.cc)
 file(GLOB_RECURSE MODULE_DIRS RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS
      src/module.cmake lab/module.cmake sim/module.cmake test_support/module.cmake)
 list(TRANSFORM MODULE_DIRS REPLACE "/module.cmake$" "")

@@ -6,9 +6,13 @@ set(OPTIONS_hot)
 set(OPTIONS_warm -O1)
 set(OPTIONS_cold -O0)
 set(OPTIONS_test -O0)
+# An exception in these layers ends the process, so their units need no code that unwinds the stack.
+# That code takes about a quarter of their time to compile.
+set(LAYERS_WITHOUT_UNWINDING service edge client tool app sim lab)
 if(ASTERIAS_OPTIMISE_ALL OR ASTERIAS_SANITIZE)
   set(OPTIONS_warm)
   set(OPTIONS_cold)
+  set(LAYERS_WITHOUT_UNWINDING)
 endif()
 
 set(HEADERS_standard
@@ -44,8 +48,14 @@ write_prelude(standard ${HEADERS_standard})  # for the checks in tools/cpp_sourc
 
 # Compiles the units of `layer` with the options of `level`, and with a precompiled header.
 function(compile_as level layer)
+  set(unwinding)
+  set(plain standard)
+  if(layer IN_LIST LAYERS_WITHOUT_UNWINDING)
+    set(unwinding -fignore-exceptions)
+    set(plain standard_no_unwinding)
+  endif()
   if(NOT HEADERS_${layer} OR ASTERIAS_BATCH LESS 2)
-    set(layer standard)
+    set(layer ${plain})
   endif()
   # The headers of the standard library differ only between -O0 and all other levels.
   set(kind ${level})
@@ -54,7 +64,10 @@ function(compile_as level layer)
   endif()
   set(header precompiled/${layer}_${kind})
   if(NOT TARGET precompiled_${layer}_${kind})
-    set(headers ${HEADERS_standard} ${HEADERS_${layer}})
+    set(headers ${HEADERS_standard})
+    if(ASTERIAS_BATCH GREATER 1)
+      list(APPEND headers ../cmake/common_templates.h ${HEADERS_${layer}})
+    endif()
     string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
     separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${type}}")
     get_directory_property(options COMPILE_OPTIONS)
@@ -75,13 +88,15 @@ function(compile_as level layer)
     add_custom_command(OUTPUT ${header}.pch BYPRODUCTS ${header}.pch.sum DEPFILE ${header}.d
                        COMMAND ${CMAKE_SOURCE_DIR}/cmake/precompile.sh ${CMAKE_BINARY_DIR}/${header}
                                ${CMAKE_CXX_COMPILER} -std=c++2b ${flags} ${options} ${definitions}
-                               ${OPTIONS_${kind}} -I${GENERATED} -I${CMAKE_SOURCE_DIR}/src
+                               ${OPTIONS_${kind}} ${unwinding} -I${GENERATED}
+                               -I${CMAKE_SOURCE_DIR}/src
                        DEPENDS ${CMAKE_BINARY_DIR}/precompiled/versions.txt cmake/precompile.sh
                                ${CMAKE_BINARY_DIR}/${header}.h
                        COMMENT "Precompiling ${header}.h" VERBATIM)
     add_custom_target(precompiled_${layer}_${kind} DEPENDS ${header}.pch)
   endif()
-  set(options ${OPTIONS_${level}} -Xclang -include-pch -Xclang ${CMAKE_BINARY_DIR}/${header}.pch)
+  set(options ${OPTIONS_${level}} ${unwinding}
+              -Xclang -include-pch -Xclang ${CMAKE_BINARY_DIR}/${header}.pch)
   set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS "${options}"
                                                  OBJECT_DEPENDS ${CMAKE_BINARY_DIR}/${header}.pch)
 endfunction()

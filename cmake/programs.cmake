@@ -1,8 +1,18 @@
 # The programs. Each has a main.cc in a module, and links that module.
 
+# Links those objects of `libraries` into the program `name` that have the levels that follow.
+function(link_objects name libraries)
+  foreach(level IN LISTS ARGN)
+    list(TRANSFORM libraries REPLACE "(.+)"
+         "$<FILTER:$<TARGET_OBJECTS:\\1>,INCLUDE,[.]${level}[.]>" OUTPUT_VARIABLE objects)
+    target_link_libraries(${name} PRIVATE ${objects})
+  endforeach()
+endfunction()
+
 # Adds the program `name`, which consists of the modules that follow.
 # An inline function is compiled in every unit that uses it, and the linker keeps the first copy.
 # So the optimised objects come first, or they would call the copies from cold units.
+# Among equals, the objects that unwind come first, or an exception could skip their destructors.
 function(program name)
   targets_of(libraries ${ARGN})
   set(all)
@@ -17,11 +27,13 @@ function(program name)
   endwhile()
   list(SORT all)
   add_executable(${name} cmake/empty_module.cc)
-  foreach(level hot warm)
-    list(TRANSFORM all REPLACE "(.+)" "$<FILTER:$<TARGET_OBJECTS:\\1>,INCLUDE,[.]${level}[.]>"
-         OUTPUT_VARIABLE objects)
-    target_link_libraries(${name} PRIVATE ${objects})
-  endforeach()
+  get_property(unwinding GLOBAL PROPERTY ASTERIAS_UNWINDING)
+  set(others ${all})
+  list(REMOVE_ITEM others ${unwinding})
+  list(REMOVE_ITEM all ${others} "")
+  link_objects(${name} "${all}" hot warm)
+  link_objects(${name} "${others}" hot warm)
+  link_objects(${name} "${all}" cold)
   target_link_libraries(${name} PRIVATE ${libraries})
 endfunction()
 

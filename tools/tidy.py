@@ -68,13 +68,15 @@ REPLACED_TEXT = re.compile(r"(?:reply|error|refusal)_?(?:\.|->)text\s*=(?!=)")
 COMMAND_TEXT = re.compile(r'"[A-Z]{2,}\.[A-Z]{2,}"|push_back\(\s*Bytes::literal\("[A-Z]{2,}"')
 # The fields of replies are in lower case. Consul's forms have a member_of for names in capitals.
 QUOTED_FIELD = re.compile(r'\bmember_of\([^";]*,\s*"[a-z]')
+CATCH = re.compile(r"catch \(|_THROW\(")
+BUILD_LEVELS = "cmake/precompiled.cmake"
 DIRECTIVE = re.compile(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", re.M)
 SCOPE = re.compile(r"\b(namespace|class|struct|union|enum)\b|^\s*extern\b")
 CONTROL = re.compile(r"^\s*(\}?\s*else\b|if|for|while|switch|do|try|catch|case|default|return)\b")
 
 
 def blank(match):
-    return re.sub(r"[^\n]", " ", match.group(0))
+    return "\n".join(" " * len(line) for line in match[0].split("\n"))
 
 
 def is_test_source(path: pathlib.PurePosixPath) -> bool:
@@ -93,10 +95,11 @@ def functions(text):
     """
     code = DIRECTIVE.sub(blank, NOISE.sub(blank, text))
     stack, start, line = [], 0, 1
-    for at, char in enumerate(code):
+    for mark in re.finditer(r"[\n;{}]", code):
+        at, char = mark.start(), mark[0]
         if char == "\n":
             line += 1
-        elif char in ";{}":
+        else:
             head = code[start:at]
             start = at + 1
             if char == "{":
@@ -138,7 +141,7 @@ class Tidy:
             self.find(path, len(lines), "does not end with a newline. Add one.")
         table = False  # columns that would be worse broken, marked for clang-format
         for number, line in enumerate(lines, 1):
-            marker = re.match(r"\s*// clang-format (off|on)\b", line)
+            marker = "clang-format" in line and re.match(r"\s*// clang-format (off|on)\b", line)
             if marker:
                 table = marker.group(1) == "off"
             if is_code and not table and len(line) > WIDTH_MAX and "://" not in line:
@@ -219,6 +222,21 @@ class Tidy:
                 line = code.count("\n", 0, match.start()) + 1
                 self.find(path, line, f"{advice}, from the api.h of the facet.")
 
+    def check_catches(self, path: pathlib.PurePosixPath, text: str) -> None:
+        """A handler in a unit without unwinding would compile, and never run."""
+        if not CATCH.search(text) or not (self.root / BUILD_LEVELS).exists():
+            return
+        levels = (self.root / BUILD_LEVELS).read_text()
+        layers = re.findall(r"set\(LAYERS_WITHOUT_UNWINDING ([^)]+)", levels)[0].split()
+        code = NOISE.sub(blank, text)
+        match = CATCH.search(code)
+        if not match or path.parts[path.parts[0] == "src"] not in layers:
+            return
+        modules = (self.root / folder / "module.cmake" for folder in path.parents)
+        if "CATCHES" not in next((one.read_text() for one in modules if one.exists()), ""):
+            line = code.count("\n", 0, match.start()) + 1
+            self.find(path, line, "catches an exception. Add CATCHES to its module.cmake.")
+
     def check_header(self, path, text):
         for line in text.splitlines():
             if line.strip() and not line.startswith("//"):
@@ -238,11 +256,9 @@ class Tidy:
     # --- the house ----------------------------------------------------------------------------
 
     def check_readmes(self):
+        with_code = {str(path.parent) for path in self.files if path.suffix == ".cc"}
         for name, directory in self.rooms.items():
-            has_code = any(
-                str(path.parent) == directory and path.suffix == ".cc" for path in self.files
-            )
-            if has_code and not (self.root / directory / "README.md").is_file():
+            if directory in with_code and not (self.root / directory / "README.md").is_file():
                 self.find(
                     f"{directory}/README.md",
                     1,
@@ -481,6 +497,7 @@ class Tidy:
             if path.suffix in (".h", ".cc"):
                 self.check_json(path, text)
                 self.check_calls(path, text)
+                self.check_catches(path, text)
             if path.suffix == ".h":
                 self.check_header(path, text)
             if path.suffix == ".md":

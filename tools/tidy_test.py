@@ -34,6 +34,17 @@ class Tree(small_tree.SmallTree):
         return self.run_tidy().findings
 
 
+class Catches(Tree):
+    FILES = Tree.FILES | {"cmake/precompiled.cmake": "set(LAYERS_WITHOUT_UNWINDING edge sim)\n"}
+
+    def test_a_handler_needs_a_module_that_unwinds(self):
+        for layer in ("edge", "facet"):
+            self.write(f"src/{layer}/t.cc", "\nvoid f() try { g(); } catch (...) {}\n")
+        self.assert_one("src/edge/t.cc:2 catches an exception")
+        self.write("src/edge/module.cmake", "module(CATCHES)\n")
+        self.assertEqual(self.findings(), [])
+
+
 class Errors(Tree):
     FILES = Tree.FILES | {
         "src/wire/errors/kinds.cc": '{"ERR", Err},\n{"OOM", Oom},\n{Big, Start, "ERR too big"},\n',

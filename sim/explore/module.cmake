@@ -1,1 +1,2 @@
-module(WARM DEPS base core/raft)
+module(CATCHES
+       WARM DEPS base core/raft)

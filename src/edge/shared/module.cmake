@@ -1,6 +1,6 @@
 module(COLD cluster/cluster_command cluster/replication commands/admin commands/backup
             commands/client_search commands/clients commands/figures commands/info
-            commands/script_questions users/acl users/audit
+            cluster/slot_map commands/script_questions http_client users/acl users/audit
        DEPS base wire/limits wire/admin wire/errors wire/json port core/dial core/feed core/store
             core/users facet/all facet/lua facet/rights facet/script facet/secrets facet/stream
             proto/http proto/resp proto/trace service/execute service/feed service/pubsub

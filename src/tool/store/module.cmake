@@ -1,2 +1,3 @@
-module(COLD DEPS base wire wire/json port runtime/epoll client client/console tool/archive
+module(CATCHES
+       COLD DEPS base wire wire/json port runtime/epoll client client/console tool/archive
             tool/transfer)
