@@ -2,7 +2,7 @@
 one in a file, which is read for each new connection. A node with tls-cert has no such file, and the
 replica then uses the CA of its login.
 
-A node replaces a keeper that lacks this module (src/tool/sql/keeper.h)."""
+A node replaces a keeper that lacks this module (src/tool/sql/program.h)."""
 import socket
 from pathlib import Path
 from typing import BinaryIO

@@ -1,7 +1,7 @@
 // The file of a profile.
 #include <cstdlib>
 
-#include "client/profile.h"
+#include "client/login.h"
 
 using namespace asterias;
 

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <cstdio>
 
-#include "app/admin/dry_run.h"
 #include "app/admin/invocation.h"
 #include "base/text.h"
 #include "client/console/text.h"

@@ -7,7 +7,6 @@
 #include <thread>
 #include <unistd.h>
 
-#include "app/admin/dry_run.h"
 #include "app/admin/invocation.h"
 #include "app/admin/secure_options.h"
 #include "app/config/load.h"

@@ -1,7 +1,7 @@
 // asterias upgrade: shows whether the formats of a new version are in use, and enables them.
 #include <cstdio>
 
-#include "app/admin/dry_run.h"
+#include "app/admin/invocation.h"
 #include "service/cluster/membership/upgrade.h"
 #include "service/cluster/services.h"
 #include "service/site/driver.h"

@@ -1,7 +1,7 @@
 // The options of asterias run, ps, logs, kill and cron.
 #include "client/options.h"
 #include "tool/job/commands.h"
-#include "tool/sql/names.h"
+#include "tool/sql/program.h"
 
 namespace asterias::app {
 namespace {

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "app/admin/administrator.h"
-#include "app/admin/dry_run.h"
 #include "app/admin/invocation.h"
 #include "base/text.h"
 #include "client/console/json_output.h"

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "edge/amqp/courier.h"
+#include "edge/amqp/session.h"
 
 namespace asterias::edge_amqp::pacer_test {
 namespace {

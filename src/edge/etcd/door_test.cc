@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "edge/etcd/parts.h"
+#include "edge/etcd/call.h"
 #include "edge/shared/door_test_bench.h"
 
 namespace asterias::edge_etcd::door_test {

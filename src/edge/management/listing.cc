@@ -1,9 +1,8 @@
-#include "edge/management/listing.h"
-
 #include <algorithm>
 #include <cmath>
 
 #include "base/ascii.h"
+#include "edge/management/handlers.h"
 #include "edge/management/limits.def"
 #include "wire/json/document.h"
 

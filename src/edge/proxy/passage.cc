@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "edge/proxy/cache/refresh.h"
+#include "edge/proxy/cache/reuse.h"
 #include "edge/proxy/heads.h"
 #include "edge/proxy/http2/grpc.h"
 #include "edge/proxy/ingress/listeners.h"

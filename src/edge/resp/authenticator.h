@@ -7,7 +7,7 @@
 #include <string>
 #include <variant>
 
-#include "edge/resp/parts.h"
+#include "edge/resp/client.h"
 #include "proto/resp/parser.h"
 
 namespace asterias::edge_resp {

@@ -2,15 +2,33 @@
 // in and the way out. It knows no single command; Session (session.h) adds those.
 #pragma once
 
+#include <map>
 #include <memory>
 
+#include "edge/resp/failover/sentinel.h"
 #include "edge/resp/intake.h"
-#include "edge/resp/parts.h"
 #include "edge/resp/replies.h"
 #include "edge/resp/tracker.h"
+#include "edge/resp/tracking.h"
 #include "edge/shared/records/roll.h"
 
 namespace asterias::edge_resp {
+
+// What the connections of one door share.
+
+class Session;
+
+struct DoorParts : Context {
+    DoorParts(Door& door, Gateway& behind);
+    ~DoorParts();
+
+    RequestBudget request_budget{*this};
+    UnreadBudget unread_budget{*this};
+    edge::WrongPasswordLog wrong_password_log{log};
+    TrackingTable tracking{gateway};
+    Sentinel sentinel{gateway};
+    std::map<uint64_t, std::unique_ptr<Session>> sessions;  // by id
+};
 
 class Client : public edge::Client {
 public:

@@ -2,13 +2,72 @@
 #include "core/collection/facet_store.h"
 #include "facet/consumer/change_log.h"
 #include "facet/consumer/epochs/handlers.h"
-#include "facet/consumer/expiry.h"
 #include "facet/consumer/group.h"
 #include "facet/consumer/offsets.h"
+#include "facet/consumer/store.h"
 #include "facet/consumer/transactions.h"
 
 namespace asterias::consumer {
 namespace {
+
+// The sweep, which deletes unused offsets, groups and transactional IDs.
+// 1. The leader holds every lease in memory, so an idle group or ID has none. It has one entry in
+//    an index by time instead, and one lease runs the sweep when the first entry is due.
+// 2. Using a group or an ID does not move its entry. The sweep examines the record when the entry
+//    is due, and files it again under a later time if it is still in use.
+// 3. An entry is due one time of retention after its time, so a new retention applies to all
+//    entries. After a restore or a recovery, that time counts from the start again.
+// 4. A step is bounded. The next one runs at once if work is left.
+
+// Adds some of the groups from before kv::Level::Packs to the indexes. Their transactional IDs
+// need no such step, because each of them still has a lease.
+void index_groups(Store& store) {
+    const std::string own = key_of(Table::Sweep);
+    const Bytes from = store.get(own).value_or(Bytes());
+    size_t groups = 0;
+    for (const kv::Pair& pair :
+         store.with_prefix(key_of(Table::Group), kPageItems + 1, from.view())) {
+        if (++groups > kPageItems || store.is_step_full()) return store.put(own, pair.key);
+        const std::string name = first_name_in(pair.key.view());
+        Group(store, name).save();
+        store.count_work(name);
+        for (const std::string& topic : topics_of_group(store, name)) {
+            store.put(key_of(Table::TopicGroup, topic, name), kv::kPresent);
+            store.count_work(name);
+        }
+    }
+    store.remove(own);
+    store.head.is_indexed = true;
+}
+
+// `examine` deletes the record with this name, or files it again.
+void sweep_index(Store& store, Table table, void (*examine)(Store&, const std::string&)) {
+    if (store.kept_ms(table) == 0) return;
+    int64_t& from_ms = store.idle_index(table).from_ms;
+    const auto page =
+        store.page_from(key_of(table), Store::idle_key(table, from_ms, ""), kPageItems);
+    for (const kv::Pair& pair : page.items) {
+        const std::string_view key = pair.key.view();
+        const auto since_ms = static_cast<int64_t>(from_big_endian(key.substr(1, 8)));
+        const int64_t due_ms = store.due_ms(table, since_ms);
+        if (due_ms > store.now_ms() || store.is_step_full()) return store.sweep_at(due_ms);
+        from_ms = since_ms;
+        store.remove(key);
+        examine(store, std::string(key.substr(1 + 8)));
+        store.count_work(key);
+    }
+    if (page.has_more) store.sweep_at(store.now_ms());
+}
+
+void sweep(Store& store) {
+    kv::end_lease(store.run(), key_of(Table::Sweep));
+    store.head.sweep_ms = 0;
+    if (!store.is_upgraded()) return;
+    if (!store.head.is_indexed) index_groups(store);
+    sweep_index(store, Table::IdleId, expire_transactional_id);
+    sweep_index(store, Table::IdleGroup, expire_offsets);
+    clean_log(store);
+}
 
 // Runs a call of the classic protocol on the class that is in charge of the group.
 auto on_group(Store& store, const std::string& name, auto call) {
@@ -164,6 +223,7 @@ kv::Reply evaluate_consumer_call(kv::Run& run, auto handler) {
 }
 
 }  // namespace
+
 }  // namespace asterias::consumer
 
 namespace asterias::kv {

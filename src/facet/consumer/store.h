@@ -32,7 +32,7 @@ public:
     // Removes all elements whose keys have this prefix. Requires: there are `count` of them.
     void remove_all(std::string_view prefix, uint64_t count);
 
-    // In the next five, `table` is Table::IdleGroup or Table::IdleId. expiry.h explains them.
+    // In the next five, `table` is Table::IdleGroup or Table::IdleId. commands.cc explains them.
     IdleIndex& idle_index(Table table) {
         return table == Table::IdleGroup ? head.idle_groups : head.idle_ids;
     }

@@ -3,7 +3,7 @@
 // 1. A scalar is its own text, in the spelling of wire/json/tokens.h. So is the name of a member.
 //    Printing a document therefore only copies bytes.
 // 2. The items of an array or object are in a Node. A long container has pages as its items, each
-//    with a Node of its own (pages.h).
+//    with a Node of its own (document.h).
 // 3. A Workspace owns all nodes and texts, and frees them when the command ends. A Value stays
 //    valid after it was removed from its document.
 // 4. A command that cannot go on throws Refusal, and then has no effect (call.h).

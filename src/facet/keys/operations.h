@@ -5,11 +5,10 @@
 
 namespace asterias::kv {
 
-// expiry.cc
+// commands.cc
 Reply ttl(Run& run);
 Reply expire_at(Run& run);
 Reply persist(Run& run);
-// commands.cc
 Reply del(Run& run);
 Reply exists(Run& run);
 Reply type(Run& run);

@@ -5,7 +5,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "facet/parse/request.h"
-#include "facet/queue/leases.h"
+#include "facet/queue/messages.h"
 
 namespace asterias::queue {
 namespace {

@@ -3,7 +3,7 @@
 #include "core/store/lease.h"
 #include "facet/queue/consumers.h"
 #include "facet/queue/groups/mail.h"
-#include "facet/queue/leases.h"
+#include "facet/queue/messages.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/topology.h"
 

@@ -22,7 +22,6 @@ Reply str_len(Run& run);
 Reply append(Run& run);
 Reply set_range(Run& run);
 Reply get_range(Run& run);
-// Defined in counters.cc.
 Reply incr_by(Run& run);
 Reply incr_by_float(Run& run);
 // Defined in lcs.cc.

@@ -10,7 +10,6 @@
 #include "base/metrics.h"
 #include "port/net.h"
 #include "runtime/epoll/limits.def"
-#include "runtime/epoll/read_buffer.h"
 #include "runtime/epoll/shard.h"
 #include "runtime/epoll/socket.h"
 

@@ -3,9 +3,9 @@
 #pragma once
 
 #include "core/spread/search.h"
+#include "service/agent/agent.h"
 #include "service/agent/calls.h"
 #include "service/agent/catalogue.h"
-#include "service/agent/site.h"
 #include "wire/members.h"
 
 namespace asterias::agent {

@@ -11,7 +11,7 @@
 #include "facet/hash/hash.h"
 #include "facet/hyperloglog/sketch.h"
 #include "facet/json/parse.h"
-#include "tool/follow/source_dump.h"
+#include "tool/follow/source.h"
 #include "tool/follow/target.h"
 #include "tool/rdb/import.h"
 #include "tool/rdb/transfer_fetch.h"

@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "tool/follow/lane.h"
 #include "tool/follow/source.h"
+#include "tool/follow/target.h"
 
 namespace asterias::app::follow {
 namespace {

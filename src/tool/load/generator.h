@@ -4,6 +4,8 @@
 // makes it pause, so that failing fast does not look like speed. Threading: one thread, epoll.
 #pragma once
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,10 +18,28 @@
 #include "base/result.h"
 #include "client/tls/client_tls.h"
 #include "runtime/epoll/system.h"
-#include "tool/load/histogram.h"
 #include "tool/load/session.h"
 
 namespace asterias::load {
+
+// Latencies in buckets of at most 1.6 % width (log-linear, as HdrHistogram).
+class Histogram {
+public:
+    void add(uint64_t nanoseconds);
+    uint64_t count() const { return count_; }
+    uint64_t max() const { return max_; }
+    // The upper end of the bucket that holds the given part of all values; 0 if there are none.
+    uint64_t quantile(double part) const;
+
+private:
+    static constexpr unsigned kSubBits = 6;  // 64 buckets per power of two
+    static size_t bucket(uint64_t value);
+    static uint64_t upper(size_t bucket);
+
+    std::array<uint64_t, (64 - kSubBits + 1) << kSubBits> counts_{};
+    uint64_t count_ = 0;
+    uint64_t max_ = 0;
+};
 
 enum class Mode : uint8_t {
     Set,

@@ -1,7 +1,6 @@
 #include <gtest/gtest.h>
 
 #include "tool/load/generator.h"
-#include "tool/load/histogram.h"
 #include "tool/load/session.h"
 
 namespace asterias::load {

@@ -6,6 +6,7 @@
 
 #include "tool/transfer/transfer_file.h"
 #include "tool/transfer/transfer_link.h"
+#include "wire/rdb/dump.h"
 #include "wire/rdb/file.h"
 
 namespace asterias::app {
@@ -30,5 +31,51 @@ struct NamedFile {
 // As run_import(), for temporary files. All of them are checked before the first write.
 Result<int> import_fetched(std::span<const NamedFile> files, Link& link,
                            const TransferOptions& options, const Caller& caller);
+
+// One value of a file on its way into a cluster. Clients never see a part of it.
+//
+// A small value becomes one command, which the caller sends with those of other keys. A large one
+// is built under a temporary name in the same keyspace, by writes that take effect exactly once,
+// and is then renamed. Threading: one thread.
+class ImportedValue {
+public:
+    // `tag` is a part of the temporary name. It is the same whenever this key of this file is
+    // imported, so that a later attempt removes what an earlier one has left.
+    ImportedValue(Link& link, const rdb::Key& key, uint64_t tag)
+        : link_(link), key_(key), tag_(tag), part_(key.type) {}
+
+    Result<> add(const rdb::Element& element);
+
+    // One of the following ends it.
+    bool is_small() const { return sent_ == 0 && part_bytes_ <= part_bytes_max(); }
+    // For a small value. If the key exists and is kept, the reply is null or BUSYKEY.
+    Link::Command command(bool replace);
+    // For a large value. False if the key exists and is kept.
+    Result<bool> publish(bool replace);
+    Result<> abandon();
+
+private:
+    size_t part_bytes_max() const;
+    std::string temporary_name() const;
+    Result<> send_part();
+    Result<Link::Command> adding_part(const std::string& name,
+                                      std::vector<Link::Command>& deadlines) const;
+    void follow_stream(const rdb::Element& element);
+
+    Link& link_;
+    const rdb::Key& key_;
+    const uint64_t tag_;
+    std::string text_;       // of a string
+    rdb::DumpBuilder part_;  // the elements that are not sent yet
+    size_t part_bytes_ = 0;
+    uint64_t sent_ = 0;
+    // Of a stream: its entries so far, and the last group and consumer, which a new part repeats.
+    struct Owner {
+        std::string name;
+        rdb::StreamPart part;
+    };
+    uint64_t entries_ = 0;
+    Owner group_, consumer_;
+};
 
 }  // namespace asterias::app

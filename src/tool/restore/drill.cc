@@ -18,8 +18,8 @@
 #include "client/console/version.h"
 #include "client/login.h"
 #include "tool/backup/backup_cluster.h"
+#include "tool/restore/moment.h"
 #include "tool/restore/pause.h"
-#include "tool/restore/scratch_engine.h"
 #include "tool/sql/site.h"
 #include "wire/admin/status.h"
 

@@ -3,7 +3,7 @@
 // leases, so a site that falls silent vanishes. Threading: one shard.
 #pragma once
 
-#include "service/agent/site.h"
+#include "service/agent/agent.h"
 #include "tool/uplink/uplink.h"
 
 namespace asterias::agent {

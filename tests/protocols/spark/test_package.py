@@ -299,7 +299,7 @@ def test_a_java_that_cannot_work_is_named(tmp_path, monkeypatch, version, hadoop
 
 
 def test_the_messages_give_the_installation_of_the_manual():
-    for path in ("docs/guide/spark.md", "src/tool/spark/site.cc"):
+    for path in ("docs/guide/spark.md", "src/tool/spark/spark.cc"):
         assert INSTALL in (ROOT / path).read_text(), path
 
 

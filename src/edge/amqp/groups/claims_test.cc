@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "edge/amqp/groups/legs.h"
+#include "edge/amqp/groups/dispatcher.h"
 
 namespace asterias::edge_amqp {
 namespace {

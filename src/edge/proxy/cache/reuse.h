@@ -4,6 +4,7 @@
 // Threading: one shard.
 #pragma once
 
+#include "edge/proxy/exchange.h"
 #include "edge/proxy/parts.h"
 
 namespace asterias::edge_proxy {
@@ -82,5 +83,12 @@ private:
     std::shared_ptr<Cache::Waiter> waiter_;
     edge::Timer patience_{parts_.shard};
 };
+
+// Validates a cached response while clients still receive it (stale-while-revalidate, RFC 5861).
+// Threading: one shard.
+
+// `reuse` is from Reuse::hand_over(), and `plan` is that of the client's request. The work outlives
+// that request. If too many are running, a later request starts it again.
+void start_refresh(ProxyParts& parts, std::unique_ptr<Reuse> reuse, Exchange::Plan plan);
 
 }  // namespace asterias::edge_proxy

@@ -3,7 +3,7 @@
 #include <tuple>
 
 #include "base/mutant.h"
-#include "engine/rocks/packs/collector_internal.h"
+#include "engine/rocks/packs/store_internal.h"
 #include "engine/rocks/rocks_internal.h"
 
 namespace asterias::engine::packs {

@@ -1,7 +1,7 @@
 #include <algorithm>
 
-#include "engine/rocks/packs/collector_internal.h"
 #include "engine/rocks/packs/engine_internal.h"
+#include "engine/rocks/packs/store_internal.h"
 #include "engine/rocks/rocks_internal.h"
 #include "engine/rocks/table_files_internal.h"
 #include "engine/rocks/worker.h"

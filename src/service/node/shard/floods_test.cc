@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "service/node/shard/raft_traffic.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::node::floods_test {
 namespace {

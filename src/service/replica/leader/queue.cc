@@ -332,7 +332,7 @@ void Queue::recall(const IsThere& is_there) {
     if (!queue_.empty() && queue_.front().lane) return;
     auto request = lanes_.next(is_there);
     if (!request) return;
-    // Its gateway has waited for as long as its script ran (scripting.h).
+    // Its gateway has waited for as long as its script ran (offload.h).
     if (request->work && request->work->scripts && request->work->scripts->clock)
         request->deadline = std::max(request->deadline, group_.now() + kv::kAfterScriptMost);
     queue_.push_front(std::move(*request));
