@@ -76,6 +76,9 @@ bool is_on_this_machine(const port::Address& address) {
     return address.host == "localhost" || address.host == "::1" || address.host.starts_with("127.");
 }
 
+// Whether the option or the variable names a file.
+bool is_profile_named(const std::string& given) { return !named_profile(given).empty(); }
+
 bool applies(const Profile& profile, const AccessOptions& given, const std::string& named) {
     if (named.empty() || is_profile_named(given.profile)) return true;
     if (given.tls_no_verify || !given.tls_ca.empty()) return false;
@@ -129,8 +132,6 @@ Result<Access> kept_access(bool needs_password) {
 }
 
 }  // namespace
-
-bool is_profile_named(const std::string& given) { return !named_profile(given).empty(); }
 
 std::string profile_path(const std::string& given) {
     if (const std::string named = named_profile(given); !named.empty())

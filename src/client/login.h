@@ -26,8 +26,6 @@ struct Profile {
 // `given` (the option --profile), or else ASTERIAS_PROFILE, or else asterias/profile in
 // XDG_CONFIG_HOME or ~/.config. Empty if there is no home, or for "none".
 std::string profile_path(const std::string& given);
-// Whether the option or the variable names a file.
-bool is_profile_named(const std::string& given);
 
 std::string text_of(const Profile& profile);
 // Errors: InvalidArgument, with the number of the line but not its content.

@@ -24,16 +24,11 @@
 #include "wire/admin/security.h"
 
 namespace asterias::app {
+namespace {
 
 // What the command line does for `asterias secure`. Each step may be repeated, so a run that was
 // interrupted is continued by the same command. A secret leaves this machine only over TLS. Each
 // function returns the exit code. Threading: one thread.
-
-int run_secure(Invocation& call);
-int run_replace_authority(Invocation& call);
-void print_security(const json::Value& reply, const Arguments&);
-
-namespace {
 
 constexpr Duration kStepTime = seconds(30), kLookPause = milliseconds(100);
 
@@ -50,6 +45,37 @@ Result<> expect_writable(const std::string& profile) {
         return {};
     return fail(Errc::Conflict,
                 "the profile " + profile + " cannot be written. Name another file with --profile");
+}
+
+void print_security(const json::Value& reply, const Arguments&) {
+    const auto state = admin::from_json<admin::Security>(reply);
+    if (state.stage == "open") {
+        std::puts("The cluster is not secured. To secure it, run: asterias secure");
+        return;
+    }
+    const bool closed = state.stage == "closed";
+    std::puts(closed ? "The cluster is secured: it accepts only TLS connections, and only its "
+                       "own nodes."
+                     : "The cluster accepts connections with and without TLS.");
+    std::printf("Certificate authority %s, valid until %s\n", state.authority.c_str(),
+                date_of(state.authority_expires).c_str());
+    for (const admin::NodeSecurity& node : state.nodes) {
+        std::string text = state.lag_of(node);
+        if (text.empty())
+            text = "node " + std::to_string(node.node) + " has a certificate until " +
+                   date_of(node.certificate_expires) + (node.own_certificate ? " (tls-cert)" : "");
+        if (node.plain_clients > 0)
+            text += ", and " + count_text(node.plain_clients, "client") + " without TLS";
+        std::printf("  %s\n", text.c_str());
+    }
+    if (state.tokens > 0)
+        std::printf("Machines that open join tokens admit: %s\n",
+                    std::to_string(state.tokens).c_str());
+    if (!closed)
+        std::puts(
+            "Give the clients the CA certificate (asterias profile authority) and passwords "
+            "(asterias user add).\n"
+            "Then run: asterias secure --finish");
 }
 
 class Steps {
@@ -391,6 +417,12 @@ Operation step(std::string name, std::string help, std::vector<Parameter> parame
             .handler = answer_secure};
 }
 
+int run_secure(Invocation& call) {
+    Steps steps(call);
+    const auto done = steps.secure();
+    return done ? steps.report() : done.error();
+}
+
 Operation closing_operation() {
     std::vector<Parameter> parameters = authority_parameters();
     parameters.push_back({.name = "finish",
@@ -402,50 +434,13 @@ Operation closing_operation() {
     return {.parameters = std::move(parameters), .handler = answer_secure, .run = run_secure};
 }
 
-}  // namespace
-
-int run_secure(Invocation& call) {
-    Steps steps(call);
-    const auto done = steps.secure();
-    return done ? steps.report() : done.error();
-}
-
 int run_replace_authority(Invocation& call) {
     Steps steps(call);
     const auto done = steps.replace_authority();
     return done ? steps.report() : done.error();
 }
 
-void print_security(const json::Value& reply, const Arguments&) {
-    const auto state = admin::from_json<admin::Security>(reply);
-    if (state.stage == "open") {
-        std::puts("The cluster is not secured. To secure it, run: asterias secure");
-        return;
-    }
-    const bool closed = state.stage == "closed";
-    std::puts(closed ? "The cluster is secured: it accepts only TLS connections, and only its "
-                       "own nodes."
-                     : "The cluster accepts connections with and without TLS.");
-    std::printf("Certificate authority %s, valid until %s\n", state.authority.c_str(),
-                date_of(state.authority_expires).c_str());
-    for (const admin::NodeSecurity& node : state.nodes) {
-        std::string text = state.lag_of(node);
-        if (text.empty())
-            text = "node " + std::to_string(node.node) + " has a certificate until " +
-                   date_of(node.certificate_expires) + (node.own_certificate ? " (tls-cert)" : "");
-        if (node.plain_clients > 0)
-            text += ", and " + count_text(node.plain_clients, "client") + " without TLS";
-        std::printf("  %s\n", text.c_str());
-    }
-    if (state.tokens > 0)
-        std::printf("Machines that open join tokens admit: %s\n",
-                    std::to_string(state.tokens).c_str());
-    if (!closed)
-        std::puts(
-            "Give the clients the CA certificate (asterias profile authority) and passwords "
-            "(asterias user add).\n"
-            "Then run: asterias secure --finish");
-}
+}  // namespace
 
 // asterias secure: secures a running cluster, and admits machines to a secured cluster.
 

@@ -46,9 +46,6 @@ json::Object variables_of(const std::string& name, const Secrets& secrets,
                           const config::Settings& settings, const std::string& host,
                           bool needs_tls);
 
-}  // namespace asterias::app::application
-
-namespace asterias::app::application {
 namespace {
 
 using edge_application::AdminRunner, edge_application::Owner, edge_application::Words;
@@ -156,6 +153,38 @@ AdminReply store_with_secrets(const AdminTarget& target, const Arguments& argume
         .merge(variables_of(name, secrets, settings, host, target.clients_need_tls()));
 }
 
+Words grants_of(users::Table table, const Owner& owner) {
+    return users::revoke_grants(table, owner.name, owner.database);
+}
+
+port::Task<Result<Plan>> plan_creation(AdminRunner& admin_runner, const users::Table& table,
+                                       Owner owner, bool adopts) {
+    Plan plan{.grants = grants_of(table, owner)};
+    const auto others = CO_TRY(co_await edge_application::other_buckets(admin_runner, owner.name));
+    if (others.count >= file::kBucketsMax)
+        plan.obstacles.emplace_back(
+            "the cluster has no room for another bucket; delete one (file-buckets-max)");
+    if (adopts) co_return plan;
+    // The patterns of an application would match these jobs and services of the cluster. Earlier
+    // versions allowed both names, so such applications stay valid, and may be adopted again.
+    if (owner.name == "sql-import" || owner.name == "consul")
+        plan.obstacles.push_back("the name " + owner.name + " is reserved; choose another");
+    const Words things = CO_TRY(co_await things_of(admin_runner, owner));
+    if (!things.empty())
+        plan.obstacles.push_back(
+            "the cluster already has " + first_of(things) +
+            "; choose another name, or add --adopt to give them to the application");
+    if (!plan.grants.empty())
+        plan.obstacles.push_back("other users would reach the application's data by " +
+                                 first_of(plan.grants) +
+                                 "; remove these rights, or add --adopt to keep them");
+    if (!others.grants.empty())
+        plan.obstacles.push_back("the application would reach other data by " +
+                                 first_of(others.grants) +
+                                 "; remove its name there, or add --adopt to allow that");
+    co_return plan;
+}
+
 port::Task<Result<Plan>> check_creation(const AdminTarget& target, const Arguments& arguments) {
     const std::string name = CO_TRY(arguments.required("name"));
     CO_TRY(users::check_application_name(name));
@@ -176,6 +205,20 @@ port::Task<Result<Plan>> check_creation(const AdminTarget& target, const Argumen
     if (other)
         found.obstacles.push_back("there is already a user " + name + "; choose another name");
     co_return found;
+}
+
+// A measurement reaches the groups that the deletion needs. A policy may deny it, but is deleted.
+port::Task<Result<Plan>> plan_deletion(AdminRunner& admin_runner, const users::Table& table,
+                                       Owner owner, WallTime now) {
+    Plan plan{.grants = grants_of(table, owner)};
+    const auto locked = co_await edge_application::locked_files(admin_runner, owner.name, now);
+    const auto found = co_await edge_application::measure(admin_runner, owner);
+    if (locked) plan.obstacles = *locked;
+    if (!locked || (!found && found.error().code == Errc::Unavailable))
+        plan.obstacles.push_back("some of its data cannot be reached now: " +
+                                 (locked ? found.error() : locked.error()).context +
+                                 ". Run asterias why");
+    co_return plan;
 }
 
 port::Task<Result<Plan>> check_deletion(const AdminTarget& target, const Arguments& arguments) {
@@ -273,52 +316,6 @@ json::Object variables_of(const std::string& name, const Secrets& secrets,
     else
         closed.add("s3-port");
     return json::Object().add("variables", all).add("closed_ports", closed);
-}
-
-port::Task<Result<Plan>> plan_creation(AdminRunner& admin_runner, const users::Table& table,
-                                       Owner owner, bool adopts) {
-    Plan plan{.grants = grants_of(table, owner)};
-    const auto others = CO_TRY(co_await edge_application::other_buckets(admin_runner, owner.name));
-    if (others.count >= file::kBucketsMax)
-        plan.obstacles.emplace_back(
-            "the cluster has no room for another bucket; delete one (file-buckets-max)");
-    if (adopts) co_return plan;
-    // The patterns of an application would match these jobs and services of the cluster. Earlier
-    // versions allowed both names, so such applications stay valid, and may be adopted again.
-    if (owner.name == "sql-import" || owner.name == "consul")
-        plan.obstacles.push_back("the name " + owner.name + " is reserved; choose another");
-    const Words things = CO_TRY(co_await things_of(admin_runner, owner));
-    if (!things.empty())
-        plan.obstacles.push_back(
-            "the cluster already has " + first_of(things) +
-            "; choose another name, or add --adopt to give them to the application");
-    if (!plan.grants.empty())
-        plan.obstacles.push_back("other users would reach the application's data by " +
-                                 first_of(plan.grants) +
-                                 "; remove these rights, or add --adopt to keep them");
-    if (!others.grants.empty())
-        plan.obstacles.push_back("the application would reach other data by " +
-                                 first_of(others.grants) +
-                                 "; remove its name there, or add --adopt to allow that");
-    co_return plan;
-}
-
-// A measurement reaches the groups that the deletion needs. A policy may deny it, but is deleted.
-port::Task<Result<Plan>> plan_deletion(AdminRunner& admin_runner, const users::Table& table,
-                                       Owner owner, WallTime now) {
-    Plan plan{.grants = grants_of(table, owner)};
-    const auto locked = co_await edge_application::locked_files(admin_runner, owner.name, now);
-    const auto found = co_await edge_application::measure(admin_runner, owner);
-    if (locked) plan.obstacles = *locked;
-    if (!locked || (!found && found.error().code == Errc::Unavailable))
-        plan.obstacles.push_back("some of its data cannot be reached now: " +
-                                 (locked ? found.error() : locked.error()).context +
-                                 ". Run asterias why");
-    co_return plan;
-}
-
-Words grants_of(users::Table table, const Owner& owner) {
-    return users::revoke_grants(table, owner.name, owner.database);
 }
 
 std::string refusal_of(const Words& obstacles) {

@@ -15,13 +15,6 @@ struct Plan {
     std::vector<std::string> grants{};     // those of core/users/owners/grants.h
 };
 
-port::Task<Result<Plan>> plan_creation(edge_application::AdminRunner& admin_runner,
-                                       const users::Table& table, edge_application::Owner owner,
-                                       bool adopts);
-port::Task<Result<Plan>> plan_deletion(edge_application::AdminRunner& admin_runner,
-                                       const users::Table& table, edge_application::Owner owner,
-                                       WallTime now);
-std::vector<std::string> grants_of(users::Table table, const edge_application::Owner& owner);
 // Requires: there is an obstacle.
 std::string refusal_of(const std::vector<std::string>& obstacles);
 

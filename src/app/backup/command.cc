@@ -57,8 +57,6 @@ struct BackupStatus {
 };
 
 BackupStatus reply_of(const backup::Status& status);
-// Returns a time as an option takes it, such as "7d".
-std::string period_text(int64_t ms);
 std::string text_of(const BackupStatus& status);
 
 namespace {
@@ -196,6 +194,13 @@ Result<std::string> passphrase_in(const Arguments& arguments) {
             "--passphrase-file FILE, set ASTERIAS_BACKUP_PASSPHRASE, or give --unencrypted");
     if (words->empty()) return fail(Errc::InvalidArgument, "the passphrase is empty");
     return *words;
+}
+
+// Returns a time as an option takes it, such as "7d".
+std::string period_text(int64_t ms) {
+    constexpr int64_t kDayMs = 86'400'000;
+    if (ms > kDayMs && ms % kDayMs == 0) return std::to_string(ms / kDayMs) + "d";
+    return units::text_of_time(static_cast<uint64_t>(ms));
 }
 
 void print_schedule(const BackupStatus& status, bool has_store) {
@@ -345,12 +350,6 @@ BackupStatus reply_of(const backup::Status& status) {
     for (admin::Finding& finding : reply.findings)
         if (finding.names) finding.what = "recent moments may lack commits of a PostgreSQL server";
     return reply;
-}
-
-std::string period_text(int64_t ms) {
-    constexpr int64_t kDayMs = 86'400'000;
-    if (ms > kDayMs && ms % kDayMs == 0) return std::to_string(ms / kDayMs) + "d";
-    return units::text_of_time(static_cast<uint64_t>(ms));
 }
 
 std::string text_of(const BackupStatus& status) {

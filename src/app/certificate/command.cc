@@ -52,7 +52,6 @@ struct CertificateList {
     JSON_FIELDS(certificates, account)
 };
 
-AdminReply answer_certificate_list(const AdminTarget& target, const Arguments& arguments);
 // These reply with `changed`. The first one serves add, order, renew and remove.
 AdminReply answer_certificate_change(const AdminTarget& target, const Arguments& arguments);
 AdminReply answer_acme_change(const AdminTarget& target, const Arguments& arguments);
@@ -369,8 +368,6 @@ Operation certificate_change(const char* name, const char* help, const char* exa
             .run = run_certificate_change};
 }
 
-}  // namespace
-
 AdminReply answer_certificate_list(const AdminTarget& target, const Arguments&) {
     CertificateList list;
     if (!check_certificate_level(target.access) || !edge::sees_all_state(*target.viewer))
@@ -392,6 +389,8 @@ AdminReply answer_certificate_list(const AdminTarget& target, const Arguments&) 
     }
     co_return admin::to_json(list);
 }
+
+}  // namespace
 
 AdminReply answer_certificate_change(const AdminTarget& target, const Arguments& arguments) {
     const std::string name = CO_TRY(arguments.required("name"));

@@ -34,6 +34,15 @@ std::string take(Loaded& loaded, const Row& row, const std::string& value) {
     return {};
 }
 
+// Directories, addresses, files, names: these cannot be set for all nodes.
+bool is_of_one_machine(const Row& row) {
+    const std::string_view name = row.name;
+    // The secret headers are not stored, and go only where this machine's own settings say.
+    if (name == "trace-endpoint" || name == "trace-headers") return true;
+    return (row.kind == Kind::Text && !row.normalise) ||
+           (std::string_view(row.group) == "Node" && name != "cache" && name != "memtable-mib");
+}
+
 Loaded at_start(Loaded loaded, const catalogue::ClusterSettings& settings) {
     loaded.unused.clear();
     for (const Row& row : rows())
@@ -60,14 +69,6 @@ Loaded at_start(Loaded loaded, const catalogue::ClusterSettings& settings) {
 }
 
 }  // namespace
-
-bool is_of_one_machine(const Row& row) {
-    const std::string_view name = row.name;
-    // The secret headers are not stored, and go only where this machine's own settings say.
-    if (name == "trace-endpoint" || name == "trace-headers") return true;
-    return (row.kind == Kind::Text && !row.normalise) ||
-           (std::string_view(row.group) == "Node" && name != "cache" && name != "memtable-mib");
-}
 
 Result<catalogue::ClusterSettings> changed(catalogue::ClusterSettings settings,
                                            std::string_view given,

@@ -7,9 +7,6 @@
 
 namespace asterias::config {
 
-// Directories, addresses, files, names: these cannot be set for all nodes.
-bool is_of_one_machine(const Row& row);
-
 // Sets one of them, or with no value takes it out. The name may be written as a flag or a variable.
 // Errors: InvalidArgument, with what is allowed.
 Result<catalogue::ClusterSettings> changed(catalogue::ClusterSettings settings,

@@ -34,16 +34,6 @@ struct FlowOptions {
     uint64_t limit = 50;
     bool json = false;
 };
-// Returns kCheckFailed if the run does not exist, if its state does not allow the change, or if an
-// awaited run ends up compensated (rolled back) or stuck.
-int run_flow(const FlowOptions& options);
-
-// Returns the server command that the operation sends. Requires: the operation is not `check`.
-const grammar::Command& flow_command_of(const std::string& op);
-
-// These format the documents that FLOW.SHOW and FLOW.LIST return.
-std::string flow_run_text(const json::Value& run, bool with_history);
-std::string flow_list_text(const std::vector<json::Value>& runs);
 
 namespace {
 
@@ -95,6 +85,12 @@ Result<FlowFile> read_flow_file(const std::string& path) {
     return FlowFile{name, file.json, definition->actions.size()};
 }
 
+// Returns the server command that the operation sends. Requires: the operation is not `check`.
+const grammar::Command& flow_command_of(const std::string& op) {
+    const resp::CommandSpec* spec = resp::find_command("flow." + (op == "run" ? "start" : op));
+    return grammar::find(flow::command_table(), spec->id);
+}
+
 Result<RespClient::Command> flow_words_of(FlowOptions& options) {
     const grammar::Command& command = flow_command_of(options.op);
     PortValues& values = options.values = without_empty(options.values);
@@ -114,6 +110,44 @@ Result<RespClient::Command> flow_words_of(FlowOptions& options) {
     if (values.contains("name")) options.name = values["name"][0];
     if (values.contains("id")) options.id = values["id"][0];
     return words_of(command, values);
+}
+
+std::string flow_list_text(const std::vector<json::Value>& runs) {
+    if (runs.empty()) return "There are no such runs.\n";
+    std::vector<std::vector<std::string>> rows{{"name", "id", "state", "started", "detail"}};
+    for (const json::Value& run : runs)
+        rows.push_back(
+            {run.string("name"), run.string("id"), run.string("state"),
+             utc_text(run.number("started_ms")),
+             cut(run.string(run.string("error").empty() ? "call" : "error"), kDetailColumns / 2)});
+    return table_text(rows);
+}
+
+// These format the documents that FLOW.SHOW and FLOW.LIST return.
+// Needs no escaping: the store has escaped control characters in errors, and names have none.
+std::string flow_run_text(const json::Value& run, bool with_history) {
+    const std::string which = run.string("name") + " " + run.string("id");
+    const std::string error = run.string("error");
+    std::string text = "The run " + which + " is " + run.string("state") +
+                       (error.empty() ? "." : ", because of: " + error) + "\n";
+    std::vector<std::vector<std::string>> rows{{"step", "action", "state", "result or error"}};
+    for (const json::Value& step : run.array("steps")) {
+        rows.push_back(
+            {step.string("name"), action_text(step), step.string("state"), detail_text(step)});
+        if (const json::Value& other = step["compensation"]; other.has("failures"))
+            rows.push_back(
+                {"  compensation", action_text(other), other.string("state"), detail_text(other)});
+    }
+    text += table_text(rows);
+    if (with_history)
+        text += "\n" + run.string("user") + " started it at " + utc_text(run.number("started_ms")) +
+                (run.has("input") ? " with " + cut(json::document_of(run["input"]), kDetailColumns)
+                                  : "") +
+                "\n" + history_text(run);
+    if (run.string("state") != "stuck") return text;
+    return text +
+           "Remove the cause, and run asterias flow retry with this name and ID. If you have "
+           "undone the step by hand, run asterias flow skip.\n";
 }
 
 class FlowCommand {
@@ -260,54 +294,8 @@ int check_flow_file(const FlowOptions& options, const Caller& caller) {
     return kDone;
 }
 
-}  // namespace
-
-// Runs of flows as text for people.
-
-// Needs no escaping: the store has escaped control characters in errors, and names have none.
-std::string flow_run_text(const json::Value& run, bool with_history) {
-    const std::string which = run.string("name") + " " + run.string("id");
-    const std::string error = run.string("error");
-    std::string text = "The run " + which + " is " + run.string("state") +
-                       (error.empty() ? "." : ", because of: " + error) + "\n";
-    std::vector<std::vector<std::string>> rows{{"step", "action", "state", "result or error"}};
-    for (const json::Value& step : run.array("steps")) {
-        rows.push_back(
-            {step.string("name"), action_text(step), step.string("state"), detail_text(step)});
-        if (const json::Value& other = step["compensation"]; other.has("failures"))
-            rows.push_back(
-                {"  compensation", action_text(other), other.string("state"), detail_text(other)});
-    }
-    text += table_text(rows);
-    if (with_history)
-        text += "\n" + run.string("user") + " started it at " + utc_text(run.number("started_ms")) +
-                (run.has("input") ? " with " + cut(json::document_of(run["input"]), kDetailColumns)
-                                  : "") +
-                "\n" + history_text(run);
-    if (run.string("state") != "stuck") return text;
-    return text +
-           "Remove the cause, and run asterias flow retry with this name and ID. If you have "
-           "undone the step by hand, run asterias flow skip.\n";
-}
-
-std::string flow_list_text(const std::vector<json::Value>& runs) {
-    if (runs.empty()) return "There are no such runs.\n";
-    std::vector<std::vector<std::string>> rows{{"name", "id", "state", "started", "detail"}};
-    for (const json::Value& run : runs)
-        rows.push_back(
-            {run.string("name"), run.string("id"), run.string("state"),
-             utc_text(run.number("started_ms")),
-             cut(run.string(run.string("error").empty() ? "call" : "error"), kDetailColumns / 2)});
-    return table_text(rows);
-}
-
-// asterias flow: starts runs from TOML files, waits for them, and changes them.
-
-const grammar::Command& flow_command_of(const std::string& op) {
-    const resp::CommandSpec* spec = resp::find_command("flow." + (op == "run" ? "start" : op));
-    return grammar::find(flow::command_table(), spec->id);
-}
-
+// Returns kCheckFailed if the run does not exist, if its state does not allow the change, or if an
+// awaited run ends up compensated (rolled back) or stuck.
 int run_flow(const FlowOptions& given) {
     const std::string command = "flow " + given.op;
     const Caller caller{command.c_str(), "--node", given.json};
@@ -318,6 +306,12 @@ int run_flow(const FlowOptions& given) {
     auto link = RetryingLink::open(options.access, caller);
     return link ? FlowCommand(options, caller, *link).run(*words) : link.error();
 }
+
+}  // namespace
+
+// Runs of flows as text for people.
+
+// asterias flow: starts runs from TOML files, waits for them, and changes them.
 
 // The options of asterias flow.
 

@@ -24,13 +24,9 @@ namespace asterias::app {
 // The rights that a user needs to make a feed or a bridge. Both copy messages without any later
 // check. Threading: pure functions.
 
-// Returns false if the filter may match a topic that the user may not receive.
-bool may_receive_all(const edge::User& user, std::string_view filter);
 bool may_use_all_topics(const edge::User& user);
 
 // The operations of `asterias mqtt bridge`.
-
-std::vector<Operation> mqtt_bridge_operations();
 
 namespace {
 
@@ -281,6 +277,11 @@ Result<mqtt::Change> mqtt_change_in(const Arguments& arguments) {
     return mqtt::Change{AddFeed, {}, feed};
 }
 
+// Returns false if the filter may match a topic that the user may not receive.
+bool may_receive_all(const edge::User& user, std::string_view filter) {
+    return runs_on_filter(user, resp::CommandId::Subscribe, filter);
+}
+
 AdminReply answer_mqtt_change(const AdminTarget& target, const Arguments& arguments) {
     const auto change = CO_TRY(mqtt_change_in(arguments));
     // A feed copies messages without a check, so its maker must be allowed to receive them all.
@@ -348,19 +349,6 @@ int run_mqtt_change(Invocation& call) {
     return kDone;
 }
 
-}  // namespace
-
-bool may_receive_all(const edge::User& user, std::string_view filter) {
-    return runs_on_filter(user, resp::CommandId::Subscribe, filter);
-}
-
-bool may_use_all_topics(const edge::User& user) {
-    return may_receive_all(user, "#") && runs_on_filter(user, resp::CommandId::Publish, "#");
-}
-
-// asterias mqtt bridge. The command line turns its options into lines of mosquitto.conf, so a node
-// reads only that one form.
-
 std::vector<Operation> mqtt_bridge_operations() {
     const Parameter name{
         .name = "name", .help = "Name of the bridge", .position = "name", .required = true};
@@ -389,6 +377,15 @@ std::vector<Operation> mqtt_bridge_operations() {
              .handler = answer_bridge_change,
              .run = run_bridge_change}};
 }
+
+}  // namespace
+
+bool may_use_all_topics(const edge::User& user) {
+    return may_receive_all(user, "#") && runs_on_filter(user, resp::CommandId::Publish, "#");
+}
+
+// asterias mqtt bridge. The command line turns its options into lines of mosquitto.conf, so a node
+// reads only that one form.
 
 // asterias mqtt: sessions, retained messages and feeds.
 

@@ -35,8 +35,6 @@ inline std::string_view word_of(route::Kind kind) {
     return route::kKindNames[std::to_underlying(kind)];
 }
 
-// Checks every rule. The error has a line "FILE:LINE: what" for each rule with a mistake.
-Result<RuleSet> read_rules_file(std::string_view text, const std::string& file_name);
 // Formats the rules as a TOML file that read_rules_file() can read back.
 std::string rules_as_toml(const RuleSet& rules);
 // Formats the rules as {"route": {"NAME": {...}}, ...}, the same structure as the TOML file.
@@ -364,14 +362,7 @@ private:
     const RuleKey key_;
 };
 
-Result<RuleSet> rules_in_file(const std::string& path) {
-    if (path.empty()) return {};
-    return read_rules_file(TRY(read_text_file(path, config::kTomlBytesMax, "toml-bytes-max")),
-                           path == "-" ? "standard input" : path);
-}
-
-}  // namespace
-
+// Checks every rule. The error has a line "FILE:LINE: what" for each rule with a mistake.
 Result<RuleSet> read_rules_file(std::string_view text, const std::string& file_name) {
     const config::TomlDocument file = TRY(config::read_toml(text, file_name));
     const json::Value all = TRY(json::parse(Bytes::copy(file.json)));
@@ -410,6 +401,14 @@ Result<RuleSet> read_rules_file(std::string_view text, const std::string& file_n
     if (count > 0) return fail(Errc::InvalidArgument, mistakes);
     return rules;
 }
+
+Result<RuleSet> rules_in_file(const std::string& path) {
+    if (path.empty()) return {};
+    return read_rules_file(TRY(read_text_file(path, config::kTomlBytesMax, "toml-bytes-max")),
+                           path == "-" ? "standard input" : path);
+}
+
+}  // namespace
 
 std::string rules_as_toml(const RuleSet& rules) {
     std::string text;

@@ -13,13 +13,9 @@
 #include "facet/queue/requests.h"
 
 namespace asterias::app {
+namespace {
 
 // `asterias queue`, over the Redis port of any node.
-
-// Returns kCheckFailed if no message arrived, or if the queue, exchange or lease does not exist.
-int run_queue(const PortOptions& options);
-
-namespace {
 
 using resp::CommandId;
 using QueueWords = RespClient::Command;
@@ -355,8 +351,7 @@ constexpr LocalOption kLocalOptions[] = {
 };
 // clang-format on
 
-}  // namespace
-
+// Returns kCheckFailed if no message arrived, or if the queue, exchange or lease does not exist.
 int run_queue(const PortOptions& options) {
     const std::string command(options.command->cli);
     const Caller caller{command.c_str(), "--node", options.json};
@@ -369,6 +364,8 @@ int run_queue(const PortOptions& options) {
     auto client = doors->enter();
     return client ? QueueCommand(options, caller, std::move(*client)).run(*words) : client.error();
 }
+
+}  // namespace
 
 void declare_queue(cli::Command& command) {
     command.suggested_for = {"rabbitmq", "amqp"};

@@ -147,28 +147,40 @@ void add_share_options(cli::Command& command, ShareOptions& given) {
     add_agent_options(command, given.agent);
 }
 
-}  // namespace
-
-// asterias share and fetch. The agent transfers the file, and these commands show its progress.
-
-int run_share(const ShareOptions& options) {
-    const Caller caller{"share", "--data", options.agent.json};
-    if (options.lists) return list_shares(options, caller);
-    if (options.path.empty()) return caller.fail(kUsage, "name a local file, or give --list");
-    if (options.stops) return stop_sharing(options, caller);
-    if (options.path.starts_with("s3://") || options.path.starts_with("files:"))
-        return caller.fail(kUsage, "an object needs a local file: share FILE --from BUCKET/KEY");
-    const auto path = path_for_agent(options.path);
-    if (!path) return caller.fail(kUsage, path.error().context);
-    if (!options.object.empty())
-        if (const int code = copy_object(options, *path); code != kDone) return code;
-    if (std::error_code error; !fs::exists(*path, error))
-        return caller.fail(kCheckFailed, "there is no file " + shown(*path));
-    const auto answer =
-        follow_transfer(options, caller, {"share", *path, std::to_string(options.rate)});
+int run_peers_put(const ValueOptions& options) {
+    const Caller caller{"peers put", "--data", options.agent.json};
+    const std::string life = std::to_string(std::llround(options.ttl_s * 1000));
+    const auto answer = ask_agent(options.agent, caller, {"put", options.key, options.value, life});
     if (!answer) return answer.error();
-    std::puts((options.agent.json ? answer->text : answer->value.string("id")).c_str());
+    if (options.agent.json)
+        std::puts(answer->text.c_str());
+    else
+        std::printf("%s on %s.\n", life == "0" ? "Deleted" : "Stored",
+                    count_text(answer->value.number("copies"), "agent").c_str());
+    tell_lookup_cost(options, answer->value);
     return kDone;
+}
+
+// Returns kCheckFailed if the key has no value.
+int run_peers_get(const ValueOptions& options) {
+    const Caller caller{"peers get", "--data", options.agent.json};
+    const auto answer = ask_agent(options.agent, caller, {"get", options.key});
+    if (!answer) return answer.error();
+    const json::Value& value = answer->value["value"];
+    const bool is_found = value.kind != json::Value::Kind::Null;
+    const std::string bytes = value.has("base64")
+                                  ? json::from_base64(value.string("base64")).value_or("")
+                                  : value.text.str();
+    if (options.agent.json)
+        std::puts(answer->text.c_str());
+    else if (!is_found)
+        caller.tell("the key " + shown(options.key) + " has no value");
+    else if (options.raw)
+        std::fwrite(bytes.data(), 1, bytes.size(), stdout);
+    else
+        std::puts(shown(bytes).c_str());
+    tell_lookup_cost(options, answer->value);
+    return is_found ? kDone : kCheckFailed;
 }
 
 int run_fetch(const ShareOptions& options) {
@@ -203,42 +215,32 @@ int run_fetch(const ShareOptions& options) {
     return kDone;
 }
 
-// asterias peers put and get.
-
-int run_peers_put(const ValueOptions& options) {
-    const Caller caller{"peers put", "--data", options.agent.json};
-    const std::string life = std::to_string(std::llround(options.ttl_s * 1000));
-    const auto answer = ask_agent(options.agent, caller, {"put", options.key, options.value, life});
+// Both return kCheckFailed if the file was not found.
+int run_share(const ShareOptions& options) {
+    const Caller caller{"share", "--data", options.agent.json};
+    if (options.lists) return list_shares(options, caller);
+    if (options.path.empty()) return caller.fail(kUsage, "name a local file, or give --list");
+    if (options.stops) return stop_sharing(options, caller);
+    if (options.path.starts_with("s3://") || options.path.starts_with("files:"))
+        return caller.fail(kUsage, "an object needs a local file: share FILE --from BUCKET/KEY");
+    const auto path = path_for_agent(options.path);
+    if (!path) return caller.fail(kUsage, path.error().context);
+    if (!options.object.empty())
+        if (const int code = copy_object(options, *path); code != kDone) return code;
+    if (std::error_code error; !fs::exists(*path, error))
+        return caller.fail(kCheckFailed, "there is no file " + shown(*path));
+    const auto answer =
+        follow_transfer(options, caller, {"share", *path, std::to_string(options.rate)});
     if (!answer) return answer.error();
-    if (options.agent.json)
-        std::puts(answer->text.c_str());
-    else
-        std::printf("%s on %s.\n", life == "0" ? "Deleted" : "Stored",
-                    count_text(answer->value.number("copies"), "agent").c_str());
-    tell_lookup_cost(options, answer->value);
+    std::puts((options.agent.json ? answer->text : answer->value.string("id")).c_str());
     return kDone;
 }
 
-int run_peers_get(const ValueOptions& options) {
-    const Caller caller{"peers get", "--data", options.agent.json};
-    const auto answer = ask_agent(options.agent, caller, {"get", options.key});
-    if (!answer) return answer.error();
-    const json::Value& value = answer->value["value"];
-    const bool is_found = value.kind != json::Value::Kind::Null;
-    const std::string bytes = value.has("base64")
-                                  ? json::from_base64(value.string("base64")).value_or("")
-                                  : value.text.str();
-    if (options.agent.json)
-        std::puts(answer->text.c_str());
-    else if (!is_found)
-        caller.tell("the key " + shown(options.key) + " has no value");
-    else if (options.raw)
-        std::fwrite(bytes.data(), 1, bytes.size(), stdout);
-    else
-        std::puts(shown(bytes).c_str());
-    tell_lookup_cost(options, answer->value);
-    return is_found ? kDone : kCheckFailed;
-}
+}  // namespace
+
+// asterias share and fetch. The agent transfers the file, and these commands show its progress.
+
+// asterias peers put and get.
 
 // The options of asterias share, fetch, peers put and peers get.
 

@@ -16,9 +16,6 @@ struct ValueOptions {
     double ttl_s = 86'400;
     bool raw = false, shows_cost = false;
 };
-int run_peers_put(const ValueOptions& options);
-// Returns kCheckFailed if the key has no value.
-int run_peers_get(const ValueOptions& options);
 
 struct ShareOptions {
     AgentAccess agent;
@@ -28,8 +25,5 @@ struct ShareOptions {
     double wait_s = 0;  // or 0 for the agent's default
     bool lists = false, stops = false, replaces = false, quiet = false;
 };
-// Both return kCheckFailed if the file was not found.
-int run_share(const ShareOptions& options);
-int run_fetch(const ShareOptions& options);
 
 }  // namespace asterias::app

@@ -19,16 +19,9 @@
 #include "wire/errors/kinds.h"
 
 namespace asterias::app {
+namespace {
 
 // What `asterias site` does in the command line. Threading: one thread.
-
-void print_site(const json::Value& reply, const Arguments& arguments);
-// For `site invite` and `site set`, which read the file of --ca-file.
-int run_site_places(Invocation& call);
-int run_site_promote(Invocation& call);
-int run_site_follow(Invocation& call);
-
-namespace {
 
 using admin::Site;
 using site::Phase;
@@ -305,6 +298,38 @@ Parameter site_flag(std::string name, std::string help, bool local = false) {
             .local = local};
 }
 
+void print_site(const json::Value& reply, const Arguments&) {
+    std::fputs(site_text(admin::from_json<Site>(reply)).c_str(), stdout);
+}
+
+// For `site invite` and `site set`, which read the file of --ca-file.
+int run_site_places(Invocation& call) {
+    if (const std::string path = call.arguments.text("ca_file"); !path.empty()) {
+        std::string pem = read_text_file(path).value_or("");
+        if (pem.size() > kAuthorityBytesMost || !pem.contains("BEGIN CERTIFICATE") ||
+            pem.contains("PRIVATE KEY"))
+            return call.caller.fail(kUsage,
+                                    "--ca-file takes a readable PEM file of up to 32 KiB "
+                                    "that has certificates and no key, not " +
+                                        path);
+        call.arguments.values["ca"] = std::move(pem);
+    }
+    const auto body = call.ask();
+    if (!body) return body.error();
+    const json::Value reply = json::parse_or_null(*body);
+    if (call.caller.json) {
+        std::fputs(body->c_str(), stdout);
+    } else if (reply.has("token")) {
+        call.caller.tell(
+            "at the other site, run asterias init --standby TOKEN. Keep the token "
+            "secret, because it gives a copy of all data");
+        std::puts(reply.string("token").c_str());
+    } else {
+        print_site(reply, call.arguments);
+    }
+    return kDone;
+}
+
 std::vector<Operation> pairing_operations() {
     const Parameter address{.name = "address",
                             .help =
@@ -345,6 +370,10 @@ std::vector<Operation> pairing_operations() {
          .print = print_site}};
 }
 
+int run_site_promote(Invocation& call) { return exit_code_in(promote_site(call)); }
+
+int run_site_follow(Invocation& call) { return exit_code_in(follow_site(call)); }
+
 std::vector<Operation> switching_operations() {
     const Parameter yes = site_flag("yes", "Do not ask before writes are given up", true);
     return {
@@ -382,40 +411,6 @@ std::vector<Operation> switching_operations() {
 }
 
 }  // namespace
-
-void print_site(const json::Value& reply, const Arguments&) {
-    std::fputs(site_text(admin::from_json<Site>(reply)).c_str(), stdout);
-}
-
-int run_site_places(Invocation& call) {
-    if (const std::string path = call.arguments.text("ca_file"); !path.empty()) {
-        std::string pem = read_text_file(path).value_or("");
-        if (pem.size() > kAuthorityBytesMost || !pem.contains("BEGIN CERTIFICATE") ||
-            pem.contains("PRIVATE KEY"))
-            return call.caller.fail(kUsage,
-                                    "--ca-file takes a readable PEM file of up to 32 KiB "
-                                    "that has certificates and no key, not " +
-                                        path);
-        call.arguments.values["ca"] = std::move(pem);
-    }
-    const auto body = call.ask();
-    if (!body) return body.error();
-    const json::Value reply = json::parse_or_null(*body);
-    if (call.caller.json) {
-        std::fputs(body->c_str(), stdout);
-    } else if (reply.has("token")) {
-        call.caller.tell(
-            "at the other site, run asterias init --standby TOKEN. Keep the token "
-            "secret, because it gives a copy of all data");
-        std::puts(reply.string("token").c_str());
-    } else {
-        print_site(reply, call.arguments);
-    }
-    return kDone;
-}
-
-int run_site_promote(Invocation& call) { return exit_code_in(promote_site(call)); }
-int run_site_follow(Invocation& call) { return exit_code_in(follow_site(call)); }
 
 AdminCommand site_command() {
     AdminCommand command{

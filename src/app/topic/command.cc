@@ -185,14 +185,7 @@ int RecordReader::run() {
         kCheckFailed, "there is no record at this position of " + shown(session_.text("name")));
 }
 
-}  // namespace
-
 // `asterias topic`, over the Redis port of any node.
-
-// Returns kCheckFailed if the topic, the partition or the records do not exist.
-int run_topic(const PortOptions& options);
-
-namespace {
 
 using Surveyed = std::expected<std::vector<resp::Value>, int>;
 
@@ -398,10 +391,6 @@ constexpr LocalOption kLocalOptions[] = {
 };
 // clang-format on
 
-}  // namespace
-
-// asterias topic list, describe and groups.
-
 int list_topics(TopicSession& session) {
     const auto read = [&session] { return all_rows(session, kTopicPage); };
     return print_list(session, "topics", {"name", "partitions", "records", "bytes", "keyspace"},
@@ -448,23 +437,7 @@ int list_topic_groups(TopicSession& session) {
     return code;
 }
 
-json::Object topic_object_in(const resp::Value& map) {
-    return object_of_map(map, [](json::Object& object, auto name, const resp::Value& value) {
-        if (name == "settings") {
-            object.add(name, topic_object_in(value));
-        } else if (name == "headers") {
-            json::Array headers;
-            for (size_t at = 0; at + 1 < value.items.size(); at += 2)
-                headers.add(header_object_in(value.items[at], value.items[at + 1]));
-            object.add(name, headers);
-        } else if (value.kind == resp::ValueKind::Array) {
-            object.add(name, json::Array::of(value.items, topic_object_in));
-        } else {
-            object.merge(bytes_field(name, value.text.view()));
-        }
-    });
-}
-
+// Returns kCheckFailed if the topic, the partition or the records do not exist.
 int run_topic(const PortOptions& options) {
     const std::string command(options.command->cli), verb = command.substr(command.find(' ') + 1);
     const Caller caller{command.c_str(), "--node", options.json};
@@ -485,6 +458,27 @@ int run_topic(const PortOptions& options) {
     if (verb == "describe") return describe_topic(session);
     if (verb == "groups") return list_topic_groups(session);
     return make_topic_change(session, verb);
+}
+
+}  // namespace
+
+// asterias topic list, describe and groups.
+
+json::Object topic_object_in(const resp::Value& map) {
+    return object_of_map(map, [](json::Object& object, auto name, const resp::Value& value) {
+        if (name == "settings") {
+            object.add(name, topic_object_in(value));
+        } else if (name == "headers") {
+            json::Array headers;
+            for (size_t at = 0; at + 1 < value.items.size(); at += 2)
+                headers.add(header_object_in(value.items[at], value.items[at + 1]));
+            object.add(name, headers);
+        } else if (value.kind == resp::ValueKind::Array) {
+            object.add(name, json::Array::of(value.items, topic_object_in));
+        } else {
+            object.merge(bytes_field(name, value.text.view()));
+        }
+    });
 }
 
 void declare_topic(cli::Command& command) {

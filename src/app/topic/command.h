@@ -30,8 +30,5 @@ json::Object topic_object_in(const resp::Value& map);
 // `position` is the value of --from, --since or --last.
 int read_records(TopicSession& session, const std::string& position);
 int append_records(TopicSession& session);
-int list_topics(TopicSession& session);
-int describe_topic(TopicSession& session);
-int list_topic_groups(TopicSession& session);
 
 }  // namespace asterias::app

@@ -30,6 +30,13 @@ Error with_doubt(Error error) {
     return error;
 }
 
+// Reads a reply that describes a file.
+FileInfo file_info_in(const resp::Value& reply) {
+    return {text_in(reply, "path"), static_cast<uint64_t>(part_of(reply, "bytes").integer),
+            part_of(reply, "modified_ms").integer, text_in(reply, "etag"),
+            text_in(reply, "version")};
+}
+
 Result<FileInfo> put_whole(FileClient& client, const std::string& path, std::string content,
                            const PutOptions& options) {
     const std::string etag = to_hex(TRY(md5_of(content)));
@@ -157,12 +164,6 @@ Result<std::string> md5_of(std::string_view bytes) {
                    nullptr, EVP_md5(), nullptr) == 1)
         return digest;
     return fail(Errc::Unsupported, "the OpenSSL of this system has no MD5, which ETags need");
-}
-
-FileInfo file_info_in(const resp::Value& reply) {
-    return {text_in(reply, "path"), static_cast<uint64_t>(part_of(reply, "bytes").integer),
-            part_of(reply, "modified_ms").integer, text_in(reply, "etag"),
-            text_in(reply, "version")};
 }
 
 Result<resp::Value> FileClient::ask(RespClient::Command command) {

@@ -90,7 +90,4 @@ private:
     RetryingLink link_;
 };
 
-// Reads a reply that describes a file.
-FileInfo file_info_in(const resp::Value& reply);
-
 }  // namespace asterias::app

@@ -53,11 +53,12 @@ Result<std::vector<Birth>> members_for(const Catalogue& catalogue, const Keyspac
                                        owner.name + ". Start the others");
 }
 
-}  // namespace
-
+// Returns a name such as "cart~12", which is not a valid name for a keyspace.
 std::string partition_name(std::string_view owner, KeyspaceId id) {
     return std::string(owner) + "~" + to_string(id);
 }
+
+}  // namespace
 
 bool has_each_slot_once(const Catalogue& catalogue) {
     std::map<KeyspaceId, std::vector<kv::Slots>> held, filled;

@@ -18,8 +18,6 @@ namespace asterias::catalogue {
 
 inline constexpr size_t kMoveSourcesMax = 8;
 
-// Returns a name such as "cart~12", which is not a valid name for a keyspace.
-std::string partition_name(std::string_view owner, KeyspaceId id);
 // Checks that each hash slot of each keyspace belongs to exactly one group.
 bool has_each_slot_once(const Catalogue& catalogue);
 bool has_tenure(const Catalogue& catalogue, KeyspaceId owner, Tenure tenure);

@@ -19,9 +19,6 @@ struct HttpsRequest {
     std::string body{};       // a JWS, or empty
 };
 
-// `task_waits` outlives the task. Errors: those of the URL, the network and the response.
-port::Task<Result<acme::Response>> send_https(StoppableWaits& task_waits, HttpsRequest request);
-
 namespace {
 
 // A stop cannot interrupt a lookup or a connect, so a node that shuts down may wait this long.
@@ -85,8 +82,7 @@ json::Object contact_of(const certificate::Account& account) {
     return json::Object().add("contact", json::Array().add("mailto:" + account.email));
 }
 
-}  // namespace
-
+// `task_waits` outlives the task. Errors: those of the URL, the network and the response.
 port::Task<Result<acme::Response>> send_https(StoppableWaits& task_waits, HttpsRequest request) {
     const http::Endpoint url = CO_TRY(acme::read_url(request.url));
     auto connection = co_await dial(task_waits, url, request.authorities);
@@ -104,6 +100,7 @@ port::Task<Result<acme::Response>> send_https(StoppableWaits& task_waits, HttpsR
     co_return acme::response_of(response);
 }
 
+// Returns the public part of an account's key as a JWK, in the form that RFC 7638 hashes.
 Result<std::string> public_key_of(const port::Pki& pki, const std::string& key) {
     const std::string point = TRY(pki.public_point(key));
     return json::Object()
@@ -113,6 +110,8 @@ Result<std::string> public_key_of(const port::Pki& pki, const std::string& key) 
         .add("y", to_base64url(point.substr(point.size() / 2)))
         .text();
 }
+
+}  // namespace
 
 Result<std::string> thumbprint_of(const port::Pki& pki, const std::string& key) {
     const std::string public_key = TRY(public_key_of(pki, key));

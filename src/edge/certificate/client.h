@@ -47,8 +47,6 @@ private:
     bool is_stopped_ = false;
 };
 
-// Returns the public part of an account's key as a JWK, in the form that RFC 7638 hashes.
-Result<std::string> public_key_of(const port::Pki& pki, const std::string& key);
 Result<std::string> thumbprint_of(const port::Pki& pki, const std::string& key);
 
 // Errors: InvalidArgument if the CA refuses the request itself, so that repeating it is useless.

@@ -24,6 +24,18 @@ Checked<kv::Reply> reply_in(edge::Answer answer) {
     return std::move(answer.reply);
 }
 
+// Whether the user may see the queues, exchanges, bindings and policies of the virtual host.
+bool may_use_vhost(const edge::User& user, const Standing& standing, std::string_view host) {
+    const users::Rights* rules = user.restrictions();
+    if (standing.administers || !rules) return true;
+    if (user.permissions() && user.permissions()->has_host(host)) return true;
+    const Bytes prefix = queue::Name{std::string(host), ""}.full();
+    return std::ranges::any_of(rules->grants(), [&prefix](const users::Grant& grant) {
+        return grant.runs(kListsQueues) &&
+               grant.covers(users::Space::Key, users::kRead, prefix.view());
+    });
+}
+
 }  // namespace
 
 bool Standing::has(Right right) const {
@@ -54,17 +66,6 @@ Standing standing_of(const edge::User& user) {
                 has_tag("monitoring") || (rules->runs(rights::kView) && edge::sees_all_state(user)),
             .sets_policies = has_tag("policymaker") || runs(resp::CommandId::PolicySet),
             .administers = has_tag("administrator") || runs(resp::CommandId::AclSetUser)};
-}
-
-bool may_use_vhost(const edge::User& user, const Standing& standing, std::string_view host) {
-    const users::Rights* rules = user.restrictions();
-    if (standing.administers || !rules) return true;
-    if (user.permissions() && user.permissions()->has_host(host)) return true;
-    const Bytes prefix = queue::Name{std::string(host), ""}.full();
-    return std::ranges::any_of(rules->grants(), [&prefix](const users::Grant& grant) {
-        return grant.runs(kListsQueues) &&
-               grant.covers(users::Space::Key, users::kRead, prefix.view());
-    });
 }
 
 std::string_view refusal_of(Right right) {

@@ -35,8 +35,6 @@ struct Standing {
 };
 
 Standing standing_of(const edge::User& user);
-// Whether the user may see the queues, exchanges, bindings and policies of the virtual host.
-bool may_use_vhost(const edge::User& user, const Standing& standing, std::string_view host);
 // RabbitMQ's reason for a user that lacks the right.
 std::string_view refusal_of(Right right);
 

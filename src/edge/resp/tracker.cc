@@ -80,13 +80,7 @@ std::string overlap(const std::vector<Bytes>& known, const std::vector<Bytes>& a
     return {};
 }
 
-}  // namespace
-
-Client* connection_of(const Gateway& gateway, uint64_t id) {
-    auto* client = dynamic_cast<Client*>(gateway.find(id));
-    return client && !client->ended ? client : nullptr;
-}
-
+// Does nothing if the protocol of `target` has no way to say it.
 void push_invalidation(Client& target, const Invalidation& keys, bool is_redirected) {
     const bool is_resp3 = target.version == resp::ProtocolVersion::Resp3;
     if (target.ended || (!is_resp3 && !(is_redirected && target.details().subscribed()))) return;
@@ -99,6 +93,13 @@ void push_invalidation(Client& target, const Invalidation& keys, bool is_redirec
         for (const Bytes& key : *keys)
             out.bulk(key);
     target.pushes.enforce_limit();
+}
+
+}  // namespace
+
+Client* connection_of(const Gateway& gateway, uint64_t id) {
+    auto* client = dynamic_cast<Client*>(gateway.find(id));
+    return client && !client->ended ? client : nullptr;
 }
 
 void visit_target(Client& client, uint64_t target, std::vector<Invalidation> invalidations,

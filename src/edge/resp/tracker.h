@@ -19,8 +19,6 @@ using Invalidation = std::optional<std::vector<Bytes>>;
 
 // Null if this shard has no such connection, or if it has ended.
 Client* connection_of(const Gateway& gateway, uint64_t id);
-// Does nothing if the protocol of `target` has no way to say it.
-void push_invalidation(Client& target, const Invalidation& keys, bool is_redirected);
 
 // Receives the connection that has asked, and the user of the target, or nullopt if there is none.
 using TargetSeen = std::function<void(Client&, const std::optional<std::string>&)>;

@@ -83,6 +83,20 @@ Result<> check_acls(const Client& client, const execute::PlacedCall& call) {
     return {};
 }
 
+// Turns the reply of a group into that of TOPIC.APPEND, which has a partition, or of TOPIC.COMMIT.
+// Checks the reply's form, because a reused request ID may return another command's stored reply.
+void shape_topic_reply(kv::Reply& reply, std::optional<int32_t> partition) {
+    if (reply.kind != kv::Reply::Kind::Bulk) return;
+    if (!partition) {
+        reply = kv::Reply::ok();
+    } else if (const auto got = kv::answer_in<topic::Positions>(reply);
+               got && got->partitions.size() == 1) {
+        reply = list_of({bulk_of("partition"), kv::Reply::number(*partition), bulk_of("offset"),
+                         kv::Reply::number(got->partitions[0].offset)},
+                        kv::Reply::Kind::Map);
+    }
+}
+
 class TopicPlacer final : public execute::Placer {
 public:
     TopicPlacer(Gateway& gateway, TopicRoutes& routes, uint64_t client, kv::ClientRequest identity)
@@ -169,19 +183,6 @@ private:
 };
 
 }  // namespace
-
-// Checks the reply's form, because a reused request ID may return another command's stored reply.
-void shape_topic_reply(kv::Reply& reply, std::optional<int32_t> partition) {
-    if (reply.kind != kv::Reply::Kind::Bulk) return;
-    if (!partition) {
-        reply = kv::Reply::ok();
-    } else if (const auto got = kv::answer_in<topic::Positions>(reply);
-               got && got->partitions.size() == 1) {
-        reply = list_of({bulk_of("partition"), kv::Reply::number(*partition), bulk_of("offset"),
-                         kv::Reply::number(got->partitions[0].offset)},
-                        kv::Reply::Kind::Map);
-    }
-}
 
 Result<> check_partition(const topic::Topic& topic, int32_t partition) {
     if (partition < topic.partitions) return {};

@@ -66,8 +66,6 @@ private:
     uint64_t turn_ = 0;  // the round-robin counter for records without a key
 };
 
-// Turns the reply of a group into that of TOPIC.APPEND, which has a partition, or of TOPIC.COMMIT.
-void shape_topic_reply(kv::Reply& reply, std::optional<int32_t> partition);
 // Returns an error if the topic does not have this partition.
 Result<> check_partition(const topic::Topic& topic, int32_t partition);
 // Builds the command that stores `offsets`, provided that the stored offsets equal `expected`.

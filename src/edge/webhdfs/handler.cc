@@ -55,7 +55,6 @@ struct Visit {
 
 // These respond, unless they return a problem.
 port::Task<Answered<>> open_file(const Visit& visit);
-port::Task<Answered<>> create_file(const Visit& visit);
 
 namespace {
 
@@ -258,6 +257,35 @@ port::Task<Answered<>> rename_path(const Visit& visit) {
     co_return respond_whether(visit, done);
 }
 
+port::Task<Answered<>> create_file(const Visit& visit) {
+    const HdfsPath& place = visit.request.place;
+    const bool replaces = CO_TRY(visit.request.flag("overwrite")) ||
+                          http::lower(visit.request.text("createflag")).contains("overwrite");
+    const bool has_data = CO_TRY(visit.request.flag("data"));
+    const bool makes_parent = http::lower(visit.request.text("createparent")) != "false";
+    const file::Folders folders =
+        CO_TRY(co_await visit.tree.prepare_file(place, {replaces, makes_parent}));
+    if (!has_data) co_return redirect(visit, "data=true");
+
+    visit.exchange.be_patient(kTransferPatience);
+    auto key = co_await edge::default_key(visit.tree.files(), place.bucket);
+    if (!key) co_return problem_of(key.error(), place);
+    edge::Upload upload(visit.tree.files(), std::move(*key), visit.tree.application());
+    for (;;) {
+        auto piece = co_await visit.exchange.read();
+        if (!piece) co_return problem(HdfsError::Failed, piece.error().context);
+        if (piece->empty()) break;
+        const auto written = co_await upload.write(std::move(*piece));
+        if (!written) co_return problem_of(written.error(), place);
+    }
+    file::Commit commit{
+        .path = place.file(), .condition = {.is_absent = !replaces}, .folders = folders};
+    const auto entry = co_await upload.finish(std::move(commit));
+    if (!entry) co_return problem_of(entry.error(), place);
+    visit.exchange.respond(201, {});
+    co_return Answered<>();
+}
+
 struct Operation {
     std::string_view name, method;
     port::Task<Answered<>> (*run)(const Visit&);
@@ -442,35 +470,6 @@ port::Task<Answered<>> open_file(const Visit& visit) {
         if (!is_wanted) break;
         piece = co_await download.read();
     }
-    co_return Answered<>();
-}
-
-port::Task<Answered<>> create_file(const Visit& visit) {
-    const HdfsPath& place = visit.request.place;
-    const bool replaces = CO_TRY(visit.request.flag("overwrite")) ||
-                          http::lower(visit.request.text("createflag")).contains("overwrite");
-    const bool has_data = CO_TRY(visit.request.flag("data"));
-    const bool makes_parent = http::lower(visit.request.text("createparent")) != "false";
-    const file::Folders folders =
-        CO_TRY(co_await visit.tree.prepare_file(place, {replaces, makes_parent}));
-    if (!has_data) co_return redirect(visit, "data=true");
-
-    visit.exchange.be_patient(kTransferPatience);
-    auto key = co_await edge::default_key(visit.tree.files(), place.bucket);
-    if (!key) co_return problem_of(key.error(), place);
-    edge::Upload upload(visit.tree.files(), std::move(*key), visit.tree.application());
-    for (;;) {
-        auto piece = co_await visit.exchange.read();
-        if (!piece) co_return problem(HdfsError::Failed, piece.error().context);
-        if (piece->empty()) break;
-        const auto written = co_await upload.write(std::move(*piece));
-        if (!written) co_return problem_of(written.error(), place);
-    }
-    file::Commit commit{
-        .path = place.file(), .condition = {.is_absent = !replaces}, .folders = folders};
-    const auto entry = co_await upload.finish(std::move(commit));
-    if (!entry) co_return problem_of(entry.error(), place);
-    visit.exchange.respond(201, {});
     co_return Answered<>();
 }
 

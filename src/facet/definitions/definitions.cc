@@ -13,16 +13,10 @@
 #include "wire/json/writer.h"
 
 namespace asterias::definitions {
+namespace {
 
 // The users of RabbitMQ's export, with their permissions.
 // Threading: a pure function.
-
-// Returns one ACL SETUSER for each user, and the entries that are left out. The command replaces
-// the password and the tags, and keeps a user's roles and the permissions that the file lacks.
-// The tag administrator adds the role admin.
-Result<std::vector<Entry>> read_accounts(const Export& all, const std::string& importer);
-
-namespace {
 
 // Older versions write the tags as one text with commas.
 std::vector<std::string> tags_of(const json::Value& user) {
@@ -332,14 +326,9 @@ private:
     std::set<std::string> quorum_vhosts_, vhosts_, refused_;
 };
 
-}  // namespace
-
-void follow_demotion(Entry& user) {
-    const auto rules = user.command.begin() + 3;
-    if (std::find(rules, user.command.end(), kAdminRole) == user.command.end())
-        user.command.push_back("-" + std::string(kAdminRole));
-}
-
+// Returns one ACL SETUSER for each user, and the entries that are left out. The command replaces
+// the password and the tags, and keeps a user's roles and the permissions that the file lacks.
+// The tag administrator adds the role admin.
 Result<std::vector<Entry>> read_accounts(const Export& all, const std::string& importer) {
     Accounts accounts;
     accounts.lacks_hashes = all.outline().string("product_name") == "Asterias";
@@ -355,6 +344,14 @@ Result<std::vector<Entry>> read_accounts(const Export& all, const std::string& i
         accounts.add_rule("topic permission", one, users::describe(permission));
     }));
     return std::move(accounts.entries);
+}
+
+}  // namespace
+
+void follow_demotion(Entry& user) {
+    const auto rules = user.command.begin() + 3;
+    if (std::find(rules, user.command.end(), kAdminRole) == user.command.end())
+        user.command.push_back("-" + std::string(kAdminRole));
 }
 
 Result<std::vector<Entry>> read(const Bytes& text, const Choice& choice) {

@@ -45,9 +45,6 @@ Directory announce(kv::Run& run, const Announcement& announcement) {
     return directory;
 }
 
-}  // namespace asterias::etcd
-
-namespace asterias::etcd {
 namespace {
 
 // Gives the decoded message to `run`, and encodes what that returns.

@@ -104,6 +104,12 @@ void advance_cron(Store& store, Program& program, Cron& cron) {
         {.number = ++cron.ticks, .node = node, .since_ms = store.now(), .tick_ms = tick_ms});
 }
 
+// The host would take a copy now, if it had room.
+bool is_open_to(const Host& host, const Demand& demand) {
+    return host.has_lease && !host.is_silent && (!host.offer.is_drained || demand.erases) &&
+           could_run(host, demand);
+}
+
 void match_nodes(Store& store, Program& program) {
     std::set<uint64_t> nodes;
     for (const Host& host : store.hosts() | std::views::values)
@@ -171,8 +177,6 @@ void update_indexes(Store& store, Program& program, int64_t gathered_ms) {
     store.set_waiting(program, wants_room);
 }
 
-}  // namespace
-
 bool has_heard_all_nodes(Store& store) {
     const auto hosts = store.hosts() | std::views::values;
     return !store.head.members.empty() &&
@@ -181,10 +185,7 @@ bool has_heard_all_nodes(Store& store) {
            });
 }
 
-bool is_open_to(const Host& host, const Demand& demand) {
-    return host.has_lease && !host.is_silent && (!host.offer.is_drained || demand.erases) &&
-           could_run(host, demand);
-}
+}  // namespace
 
 bool has_room(const Host& host, uint64_t memory_bytes) {
     return host.has_lease && host.holds.size() < host.offer.copies &&

@@ -18,9 +18,6 @@ namespace asterias::job {
 // At first, programs with several copies wait so long for the nodes to make their offers.
 inline constexpr int64_t kGatherMs = 5000;
 
-bool has_heard_all_nodes(Store& store);
-// The host would take a copy now, if it had room.
-bool is_open_to(const Host& host, const Demand& demand);
 bool has_room(const Host& host, uint64_t memory_bytes);
 // The host for a copy that waits or moves, or null. A copy stays on its node if it can. Else it
 // goes where the program has the fewest copies, and then where most memory is free.

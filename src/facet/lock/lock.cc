@@ -133,11 +133,8 @@ void release_lock(Store& store, const Bytes& name, const Bytes& lease) {
     lock.remove(lock.claim_of(lease).value());
 }
 
-}  // namespace asterias::lock
-
 // The commands on locks, semaphores, barriers and elections.
 
-namespace asterias::lock {
 namespace {
 
 using kv::Reply;

@@ -71,11 +71,8 @@ std::optional<uint64_t> Store::owned(const Bytes& id, Kind what, const Bytes& na
 
 kv::Reply number_of(uint64_t number) { return kv::Reply::number(static_cast<int64_t>(number)); }
 
-}  // namespace asterias::lock
-
 // LEASE.GRANT and LEASE.REVOKE. The leader itself answers LEASE.RENEW and LEASE.TTL.
 
-namespace asterias::lock {
 namespace {
 
 constexpr size_t kRevocationChangesMost = 2048;  // of one command, and those of one more lock

@@ -23,6 +23,10 @@ std::optional<Reply> parse_range_end(std::string_view text, bool is_first, Strea
     return std::nullopt;
 }
 
+std::optional<Reply> parse_last_id(const Bytes& text, StreamId& id) {
+    return parse_range_end(text.view(), false, id);
+}
+
 }  // namespace
 
 std::optional<StreamId> id_after(StreamId id) {
@@ -52,10 +56,6 @@ std::optional<StreamId> parse_id_or_end(std::string_view text, uint64_t missing_
 
 std::optional<Reply> parse_first_id(const Bytes& text, StreamId& id) {
     return parse_range_end(text.view(), true, id);
-}
-
-std::optional<Reply> parse_last_id(const Bytes& text, StreamId& id) {
-    return parse_range_end(text.view(), false, id);
 }
 
 std::optional<Reply> parse_id_range(const Bytes& first, const Bytes& last, IdRange& range) {

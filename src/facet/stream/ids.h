@@ -29,7 +29,6 @@ std::optional<StreamId> parse_id(std::string_view text, uint64_t missing_sequenc
 std::optional<StreamId> parse_id_or_end(std::string_view text, uint64_t missing_sequence = 0);
 // These parse range bounds, where a leading "(" means exclusive. They return the error, if any.
 std::optional<Reply> parse_first_id(const Bytes& text, StreamId& id);
-std::optional<Reply> parse_last_id(const Bytes& text, StreamId& id);
 std::optional<Reply> parse_id_range(const Bytes& first, const Bytes& last, IdRange& range);
 
 Bytes id_text(StreamId id);

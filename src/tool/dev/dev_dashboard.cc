@@ -150,11 +150,6 @@ struct Forwarded {
     std::string authorization{};  // the value of that header, or empty
 };
 
-// Asks the first of `nodes` that accepts a connection, for an answer in JSON. The request is sent
-// once at most: 503 says that it was not, 504 that no answer came. `shard` outlives the task.
-port::Task<edge_http::Response> forward_to(port::Shard& shard, std::vector<port::Address> nodes,
-                                           Forwarded request);
-
 namespace {
 
 constexpr size_t kForwardedBytesMost = size_t{1} << 30;
@@ -181,8 +176,8 @@ json::Object checker_json(const Checker::Figures& f) {
         .add("gap_ms", f.gap / milliseconds(1));
 }
 
-}  // namespace
-
+// Asks the first of `nodes` that accepts a connection, for an answer in JSON. The request is sent
+// once at most: 503 says that it was not, 504 that no answer came. `shard` outlives the task.
 // libcurl is not used, because it would block the shard.
 port::Task<edge_http::Response> forward_to(port::Shard& shard, std::vector<port::Address> nodes,
                                            Forwarded request) {
@@ -210,6 +205,8 @@ port::Task<edge_http::Response> forward_to(port::Shard& shard, std::vector<port:
     }
     co_return edge_http::problem(503, "nothing was done: no node is running. Restart one");
 }
+
+}  // namespace
 
 DevDashboard::DevDashboard(port::Shard& shard, LocalCluster& cluster, edge_http::Door& door)
     : shard_(shard),

@@ -313,8 +313,6 @@ Summary Follower::Ending::summary() const {
                 .add("offset", offset)};
 }
 
-}  // namespace
-
 // Follows a Redis Cluster, with a Follower for each shard.
 //
 // 1. Each shard has its own marks, and writes and deletes only the keys of its slots.
@@ -322,11 +320,6 @@ Summary Follower::Ending::summary() const {
 //    slots. Otherwise all keys are copied again.
 // 3. Such a copy deletes nothing before the snapshots of all shards have been checked.
 // Errors: those of Follower and Shards. Threading: one thread for each shard, until it returns.
-
-Result<Follower::Ending> follow_cluster(Shards& shards, Link& link, const TransferOptions& options,
-                                        const Caller& caller);
-
-namespace {
 
 constexpr Duration kBetweenSlotChecks = seconds(1);
 
@@ -442,12 +435,12 @@ private:
     std::vector<port::Address> last_primaries_;
 };
 
-}  // namespace
-
 Result<Follower::Ending> follow_cluster(Shards& shards, Link& link, const TransferOptions& options,
                                         const Caller& caller) {
     return ClusterFollower(shards, link, options, caller).run();
 }
+
+}  // namespace
 
 }  // namespace asterias::app::follow
 

@@ -108,6 +108,29 @@ Result<InputFile> local_file(const std::string& path, const Job& job) {
     return file;
 }
 
+// Several splits that take turns at one source, for an input that cannot be divided beforehand.
+std::vector<Split> shared_splits(const std::string& origin, Source lines, size_t count) {
+    struct Shared {
+        std::mutex mutex;
+        Source lines;
+        std::optional<Error> failure;  // a source is not called again after an error
+    };
+    const auto shared = std::make_shared<Shared>();
+    shared->lines = std::move(lines);
+    const auto open = [shared]() -> Result<Source> {
+        return [shared, piece = std::string()]() mutable -> Result<std::string_view> {
+            const std::lock_guard lock(shared->mutex);
+            if (shared->failure) return std::unexpected(*shared->failure);
+            const auto next = shared->lines ? shared->lines() : std::string_view();
+            if (!next) return std::unexpected(shared->failure.emplace(next.error()));
+            piece = *next;
+            if (piece.empty()) shared->lines = nullptr;  // closes its connection
+            return std::string_view(piece);
+        };
+    };
+    return std::vector<Split>(count, {origin, "", std::nullopt, open});
+}
+
 Result<> find_local(const Location& input, const InputContext& context, Found& found) {
     const Job& job = context.job;
     std::error_code error;
@@ -389,29 +412,32 @@ void add_partition(std::vector<Split>& splits, const Location& input, const std:
     }
 }
 
-}  // namespace
-
-std::vector<Split> shared_splits(const std::string& origin, Source lines, size_t count) {
-    struct Shared {
-        std::mutex mutex;
-        Source lines;
-        std::optional<Error> failure;  // a source is not called again after an error
-    };
-    const auto shared = std::make_shared<Shared>();
-    shared->lines = std::move(lines);
-    const auto open = [shared]() -> Result<Source> {
-        return [shared, piece = std::string()]() mutable -> Result<std::string_view> {
-            const std::lock_guard lock(shared->mutex);
-            if (shared->failure) return std::unexpected(*shared->failure);
-            const auto next = shared->lines ? shared->lines() : std::string_view();
-            if (!next) return std::unexpected(shared->failure.emplace(next.error()));
-            piece = *next;
-            if (piece.empty()) shared->lines = nullptr;  // closes its connection
-            return std::string_view(piece);
-        };
-    };
-    return std::vector<Split>(count, {origin, "", std::nullopt, open});
+// Each partition gets a single mapper, which therefore sees a key's records in order.
+Result<std::vector<Split>> topic_splits(const Location& topic, const InputContext& context) {
+    const resp::Value info = TRY(ask_about(topic, api::TopicInfo{topic.name}, context));
+    std::vector<Split> splits;
+    const auto details = kv::from_reply<api::TopicDetails>(info);
+    for (const api::TopicLog& log : details.logs)
+        if (log.first < log.stable)
+            add_partition(splits, topic, std::to_string(log.partition),
+                          PartitionRecords(context, topic.name, log), 1);
+    return splits;
 }
+
+// These two are in input.cc. A key or a record is the line KEY<TAB>VALUE.
+Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const InputContext& context) {
+    const resp::Value partitions =
+        TRY(ask_about(keyspace, {"ASTERIAS.KEYS", keyspace.name}, context));
+    std::vector<Split> splits;
+    for (const resp::Value& number : partitions.items) {
+        const std::string partition = std::to_string(number.integer);
+        add_partition(splits, keyspace, partition, PartitionKeys(context, keyspace.name, partition),
+                      (context.job.parallel - 1) / partitions.items.size() + 1);
+    }
+    return splits;
+}
+
+}  // namespace
 
 Result<std::vector<Split>> splits_of(const std::vector<Location>& inputs,
                                      const InputContext& context) {
@@ -464,29 +490,5 @@ Result<> check_for_spark(const Job& job, const app::RedisDoors& doors) {
 }
 
 // Keyspaces and topics as the input of a job.
-
-Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const InputContext& context) {
-    const resp::Value partitions =
-        TRY(ask_about(keyspace, {"ASTERIAS.KEYS", keyspace.name}, context));
-    std::vector<Split> splits;
-    for (const resp::Value& number : partitions.items) {
-        const std::string partition = std::to_string(number.integer);
-        add_partition(splits, keyspace, partition, PartitionKeys(context, keyspace.name, partition),
-                      (context.job.parallel - 1) / partitions.items.size() + 1);
-    }
-    return splits;
-}
-
-// Each partition gets a single mapper, which therefore sees a key's records in order.
-Result<std::vector<Split>> topic_splits(const Location& topic, const InputContext& context) {
-    const resp::Value info = TRY(ask_about(topic, api::TopicInfo{topic.name}, context));
-    std::vector<Split> splits;
-    const auto details = kv::from_reply<api::TopicDetails>(info);
-    for (const api::TopicLog& log : details.logs)
-        if (log.first < log.stable)
-            add_partition(splits, topic, std::to_string(log.partition),
-                          PartitionRecords(context, topic.name, log), 1);
-    return splits;
-}
 
 }  // namespace asterias::mapreduce

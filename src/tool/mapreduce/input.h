@@ -32,10 +32,4 @@ Result<std::vector<Split>> splits_of(const std::vector<Location>& inputs,
 // Errors: as above.
 Result<> check_for_spark(const Job& job, const app::RedisDoors& doors);
 
-// Several splits that take turns at one source, for an input that cannot be divided beforehand.
-std::vector<Split> shared_splits(const std::string& origin, Source lines, size_t count);
-// These two are in input.cc. A key or a record is the line KEY<TAB>VALUE.
-Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const InputContext& context);
-Result<std::vector<Split>> topic_splits(const Location& topic, const InputContext& context);
-
 }  // namespace asterias::mapreduce

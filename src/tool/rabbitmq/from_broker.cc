@@ -21,15 +21,10 @@
 #include "wire/json/json.h"
 
 namespace asterias::app::from_rabbitmq {
+namespace {
 
 // --compare, which looks for RabbitMQ's definitions in the cluster.
 // Threading: one thread.
-
-// Adds a problem for each entry that the cluster lacks or has in another form. It changes nothing.
-// Errors: those of the link.
-Result<> compare_entries(Job& job, Link& link, const std::vector<definitions::Entry>& entries);
-
-namespace {
 
 using definitions::Entry;
 
@@ -151,8 +146,8 @@ private:
     std::map<std::string, std::set<Binding>> bindings_;  // by exchange
 };
 
-}  // namespace
-
+// Adds a problem for each entry that the cluster lacks or has in another form. It changes nothing.
+// Errors: those of the link.
 Result<> compare_entries(Job& job, Link& link, const std::vector<Entry>& entries) {
     Comparer comparer(link);
     for (const Entry& entry : entries) {
@@ -167,11 +162,6 @@ Result<> compare_entries(Job& job, Link& link, const std::vector<Entry>& entries
     }
     return {};
 }
-
-}  // namespace asterias::app::from_rabbitmq
-
-namespace asterias::app::from_rabbitmq {
-namespace {
 
 using Clock = std::chrono::steady_clock;
 

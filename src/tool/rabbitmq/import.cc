@@ -107,11 +107,8 @@ json::Object object_about(const std::string& kind, const std::string& vhost,
     return std::move(object.add("name", name).add("reason", reason));
 }
 
-}  // namespace asterias::app::from_rabbitmq
-
 // asterias import definitions.json
 
-namespace asterias::app::from_rabbitmq {
 namespace {
 
 using definitions::Entry;

@@ -13,16 +13,10 @@
 #include "wire/writer.h"
 
 namespace asterias::app {
+namespace {
 
 // A stream that is too large for DUMP, read page by page.
 // Threading: one thread.
-
-// Visits its elements in their order. The groups are read first, and held in memory: so if the
-// stream is in use, a group may deliver an entry again, but never passes over one.
-// False if the visitor has ended the reading, or the key is no stream any more.
-Result<bool> fetch_stream(Link& link, const std::string& key, const rdb::Visitor& visit);
-
-namespace {
 
 using PartKind = rdb::StreamPart::Kind;
 
@@ -336,11 +330,14 @@ private:
     bool ended_ = false;
 };
 
-}  // namespace
-
+// Visits its elements in their order. The groups are read first, and held in memory: so if the
+// stream is in use, a group may deliver an entry again, but never passes over one.
+// False if the visitor has ended the reading, or the key is no stream any more.
 Result<bool> fetch_stream(Link& link, const std::string& key, const rdb::Visitor& visit) {
     return StreamFetch(link, key).read(visit);
 }
+
+}  // namespace
 
 Result<> fetch_keys(Link& link, std::span<const std::string> keys, const Take& take) {
     std::vector<Link::Command> commands;

@@ -444,20 +444,22 @@ SparkOutcome<int> map_and_reduce(const mapreduce::Job& job, const Options& optio
 
 int code_of(const SparkOutcome<int>& outcome) { return outcome ? *outcome : outcome.error(); }
 
+int run_up(const Options& options) { return exit_code_for(up(options)); }
+
+int run_submit(const Options& options) { return code_of(submit(options)); }
+
+int run_down(const Options& options) { return exit_code_for(down(options)); }
+
+// It uses only these options: home, memory_bytes, master, settings and files.
+int run_mapreduce(const mapreduce::Job& job, const Options& options) {
+    return code_of(map_and_reduce(job, options));
+}
+
 }  // namespace
 
 // asterias spark up and down.
 
-int run_up(const Options& options) { return exit_code_for(up(options)); }
-int run_down(const Options& options) { return exit_code_for(down(options)); }
-
 // asterias spark submit, and asterias mapreduce --engine spark.
-
-int run_submit(const Options& options) { return code_of(submit(options)); }
-
-int run_mapreduce(const mapreduce::Job& job, const Options& options) {
-    return code_of(map_and_reduce(job, options));
-}
 
 }  // namespace asterias::spark
 

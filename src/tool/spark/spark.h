@@ -25,10 +25,4 @@ struct Options {
     bool detaches = false, restarts = false;
 };
 
-int run_up(const Options& options);
-int run_submit(const Options& options);
-int run_down(const Options& options);
-// It uses only these options: home, memory_bytes, master, settings and files.
-int run_mapreduce(const mapreduce::Job& job, const Options& options);
-
 }  // namespace asterias::spark

@@ -303,6 +303,12 @@ private:
     std::optional<bool> deletes_hard_;
 };
 
+Result<std::unique_ptr<Store>> rclone_store(std::string remote, Duration timeout) {
+    if (!remote.ends_with(':') && !remote.ends_with('/')) remote += '/';
+    auto scratch = TRY(Scratch::make());
+    return std::make_unique<RcloneStore>(std::move(remote), std::move(scratch), timeout);
+}
+
 }  // namespace
 
 std::string partial_suffix() {
@@ -352,11 +358,5 @@ Result<std::unique_ptr<Store>> open_store(const std::string& target, Duration ti
 //
 // A restarting server or its proxy may answer 404 to any request. So "not found" is never trusted.
 // A file or folder counts as absent only if a successful listing lacks it.
-
-Result<std::unique_ptr<Store>> rclone_store(std::string remote, Duration timeout) {
-    if (!remote.ends_with(':') && !remote.ends_with('/')) remote += '/';
-    auto scratch = TRY(Scratch::make());
-    return std::make_unique<RcloneStore>(std::move(remote), std::move(scratch), timeout);
-}
 
 }  // namespace asterias::app

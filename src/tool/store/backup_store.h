@@ -68,7 +68,6 @@ std::string partial_suffix();
 Result<std::unique_ptr<Store>> open_store(const std::string& target, Duration timeout);
 // Files are synced only if `durable` is set.
 std::unique_ptr<Store> directory_store(const std::string& path, bool durable);
-Result<std::unique_ptr<Store>> rclone_store(std::string remote, Duration timeout);
 
 struct ServedRemote {
     std::string path;                               // REMOTE:PATH

@@ -140,19 +140,8 @@ Result<archive::Seal> seal_of(const std::string& target, const Bytes& header,
     return archive::Seal::of(header, passphrase);
 }
 
-}  // namespace
-
-std::string Ticket::rclone_path() const {
-    return "store" + target.substr(target.find(':', kRclonePrefix.size()));
-}
-
-std::vector<std::string> Ticket::rclone_variables() const {
-    std::vector<std::string> variables;
-    for (const auto& [key, value] : remote)
-        variables.push_back("RCLONE_CONFIG_STORE_" + upper_case(key) + "=" + value);
-    return variables;
-}
-
+// A node runs rclone outside any sandbox. So this admits only the kinds of remotes that reach a
+// server by themselves, and no setting that names a program. Errors: InvalidArgument.
 Result<> check_ticket(const Ticket& ticket) {
     const std::string& target = ticket.target;
     if (without_controls(target) != target)
@@ -171,6 +160,19 @@ Result<> check_ticket(const Ticket& ticket) {
                     "a schedule takes the name of a remote, without settings. Set up the remote "
                     "with rclone config, and write rclone:REMOTE:PATH");
     return check_remote(name, ticket.remote);
+}
+
+}  // namespace
+
+std::string Ticket::rclone_path() const {
+    return "store" + target.substr(target.find(':', kRclonePrefix.size()));
+}
+
+std::vector<std::string> Ticket::rclone_variables() const {
+    std::vector<std::string> variables;
+    for (const auto& [key, value] : remote)
+        variables.push_back("RCLONE_CONFIG_STORE_" + upper_case(key) + "=" + value);
+    return variables;
 }
 
 std::unique_ptr<Store> store_of(const Ticket& ticket, Duration timeout) {

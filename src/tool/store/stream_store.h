@@ -28,10 +28,6 @@ struct Ticket {
     std::vector<std::string> rclone_variables() const;
 };
 
-// A node runs rclone outside any sandbox. So this admits only the kinds of remotes that reach a
-// server by themselves, and no setting that names a program. Errors: InvalidArgument.
-Result<> check_ticket(const Ticket& ticket);
-
 // Requires: the ticket is valid. `timeout` is for one call of rclone.
 std::unique_ptr<Store> store_of(const Ticket& ticket, Duration timeout);
 

@@ -13,6 +13,18 @@ namespace {
 using enum Encoding;
 using enum Packed::Layout;
 
+// value.cc: what is passed over.
+void skip_array(Input& in) {
+    constexpr uint64_t kInteger = 1, kDouble = 2;
+    uint64_t left = in.length();
+    if (in.length() != 0) in.length();  // where the next element is inserted
+    for (; left > 0 && in.ok(); --left) {
+        in.length();  // the index
+        const uint64_t tag = in.length();
+        tag == kInteger || tag == kDouble ? in.skip(8) : in.skip_string();
+    }
+}
+
 class ValueReader {
 public:
     ValueReader(Input& in, Encoding encoding, const Visitor& visit)
@@ -175,17 +187,6 @@ void read_value(Input& in, Encoding encoding, const Visitor& visit) {
 
 // Values that are not taken. RDB states no size for a value, so the way to the next key leads
 // through all of its parts.
-
-void skip_array(Input& in) {
-    constexpr uint64_t kInteger = 1, kDouble = 2;
-    uint64_t left = in.length();
-    if (in.length() != 0) in.length();  // where the next element is inserted
-    for (; left > 0 && in.ok(); --left) {
-        in.length();  // the index
-        const uint64_t tag = in.length();
-        tag == kInteger || tag == kDouble ? in.skip(8) : in.skip_string();
-    }
-}
 
 void skip_module_data(Input& in) {
     constexpr uint64_t kUnsigned = 2, kFloat = 3, kDouble = 4, kString = 5;

@@ -18,8 +18,6 @@ std::optional<Type> type_of(Encoding encoding, uint16_t version);
 // Input::take_too_long().
 void read_value(Input& in, Encoding encoding, const Visitor& visit);
 
-// value.cc: what is passed over.
-void skip_array(Input& in);
 void skip_module_data(Input& in);
 
 }  // namespace asterias::rdb

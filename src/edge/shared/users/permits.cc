@@ -46,14 +46,15 @@ std::optional<rights::Denial> denial_of(const Client& client, const resp::Comman
     return rights::check(*rules, spec, request);
 }
 
-}  // namespace
-
+// `context` is a literal: "toplevel", "multi" or "lua".
 void record_denial(const Client& client, const rights::Denial& denial, std::string_view context) {
     if (denial.reason == rights::Denial::Reason::Syntax) return;
     client.logins().record_refusal(
         client.peer(), {denial.word(), context, std::string(denial.object.substr(0, 256)),
                         client.user.name, client_line(client)});
 }
+
+}  // namespace
 
 std::optional<std::string> check_rules(const Client& client, const resp::CommandSpec& spec,
                                        const resp::Request& request) {

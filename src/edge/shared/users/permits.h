@@ -13,8 +13,6 @@ std::optional<std::string> check_rules(const Client& client, const resp::Command
                                        const resp::Request& request);
 // The same for the commands of a transaction, whose user may have lost rights since they came.
 std::optional<std::string> check_rules(const Client& client, const std::vector<Queued>& queued);
-// `context` is a literal: "toplevel", "multi" or "lua".
-void record_denial(const Client& client, const rights::Denial& denial, std::string_view context);
 // Records the denials that have ended the scripts behind this reply.
 void record_script_denials(const Client& client, const kv::Reply& reply);
 

@@ -21,17 +21,7 @@ port::Address read_located(wire::Reader& in) {
     return address;
 }
 
-}  // namespace
-
-Bytes encode(const Whereabouts& w) {
-    wire::Writer out;
-    out.u64(w.cluster.value).varint(w.node.value).u64(w.start.value);
-    out.bytes(w.address.host).u16(w.address.port).varint(w.others.size());
-    for (const auto& [node, address] : w.others)
-        out.varint(node.value).bytes(address.host).u16(address.port);
-    return out.take();
-}
-
+// Errors: Corrupt.
 Result<Whereabouts> decode_whereabouts(const Bytes& bytes) {
     wire::Reader in(bytes);
     Whereabouts w{ClusterId(in.u64()), NodeId(in.varint()), Incarnation(in.u64()),
@@ -44,6 +34,17 @@ Result<Whereabouts> decode_whereabouts(const Bytes& bytes) {
     }
     if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "the addresses of nodes are invalid");
     return w;
+}
+
+}  // namespace
+
+Bytes encode(const Whereabouts& w) {
+    wire::Writer out;
+    out.u64(w.cluster.value).varint(w.node.value).u64(w.start.value);
+    out.bytes(w.address.host).u16(w.address.port).varint(w.others.size());
+    for (const auto& [node, address] : w.others)
+        out.varint(node.value).bytes(address.host).u16(address.port);
+    return out.take();
 }
 
 port::Task<Result<Whereabouts>> ask_whereabouts(port::Shard& shard, port::Address address,

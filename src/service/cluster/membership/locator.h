@@ -25,8 +25,6 @@ struct Whereabouts {
     bool operator==(const Whereabouts&) const = default;
 };
 Bytes encode(const Whereabouts& whereabouts);
-// Errors: Corrupt.
-Result<Whereabouts> decode_whereabouts(const Bytes& bytes);
 
 // Tells `own` to the node at `address`. Errors: those of rpc::call_once().
 port::Task<Result<Whereabouts>> ask_whereabouts(port::Shard& shard, port::Address address,

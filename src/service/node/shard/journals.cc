@@ -21,6 +21,17 @@ bool is_same(const journal::RecoveredGroup& a, const journal::RecoveredGroup& b)
            a.purged_term == b.purged_term && a.installing == b.installing && a.entries == b.entries;
 }
 
+// Adds the logs of a bulk journal to those of its main journal. Returns the groups that it added.
+std::set<GroupId> merge_bulk_logs(Logs& logs, Logs bulk) {
+    std::set<GroupId> groups;
+    for (auto& [group, log] : bulk) {
+        if (!log.vote.self) continue;  // its copy was interrupted
+        logs[group] = std::move(log);
+        groups.insert(group);
+    }
+    return groups;
+}
+
 port::Task<Result<Logs>> read_logs(port::Shard& shard, const Options& options, Identity identity,
                                    Log log) {
     Logs logs;
@@ -115,16 +126,6 @@ journal::Options journal_options(const Options& options, const Identity& identit
     how.is_bulk = true;
     how.segment_bytes = std::max(how.segment_bytes / 2, how.segment_bytes_min());
     return how;
-}
-
-std::set<GroupId> merge_bulk_logs(Logs& logs, Logs bulk) {
-    std::set<GroupId> groups;
-    for (auto& [group, log] : bulk) {
-        if (!log.vote.self) continue;  // its copy was interrupted
-        logs[group] = std::move(log);
-        groups.insert(group);
-    }
-    return groups;
 }
 
 // --- one journal ---------------------------------------------------------------------------------

@@ -26,8 +26,6 @@ using Logs = std::map<GroupId, journal::RecoveredGroup>;
 std::string journal_name(uint64_t shard, uint32_t set, JournalKind kind);
 journal::Options journal_options(const Options& options, const Identity& identity, uint64_t shard,
                                  JournalKind kind);
-// Adds the logs of a bulk journal to those of its main journal. Returns the groups that it added.
-std::set<GroupId> merge_bulk_logs(Logs& logs, Logs bulk);
 
 // An open journal whose batches can be awaited.
 class OpenJournal final : journal::Observer {

@@ -86,8 +86,7 @@ constexpr uint64_t kReadsMost = 2 * 1024 * 1024, kKeyBytesLeast = 32;
 constexpr port::ScanLimit kWalkStep{
     .entries = 1024, .bytes = 1024 * 1024, .value_bytes = kv::kRecordHeadBytes};
 
-}  // namespace
-
+// Up to `most` keys, drawn at random. Errors: those of the engine.
 Result<std::vector<Drawn>> draw_keys(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace,
                                      size_t most, Prng& prng) {
     auto keys = kv::sampled_keys(keyspace, TRY(key_sample_rows(view, group)));
@@ -108,6 +107,8 @@ Result<std::vector<Drawn>> draw_keys(port::EngineSnapshot& view, GroupId group, 
         key.keys *= all / drawn;
     return sample;
 }
+
+}  // namespace
 
 Result<Estimate> estimate_bytes(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace,
                                 kv::Facet facet) {

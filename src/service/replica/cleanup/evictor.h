@@ -33,9 +33,6 @@ struct Drawn {
     Bytes data_key, record;
     double keys = 1;  // that it stands for
 };
-// Up to `most` keys, drawn at random. Errors: those of the engine.
-Result<std::vector<Drawn>> draw_keys(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace,
-                                     size_t most, Prng& prng);
 
 struct Estimate {
     uint64_t bytes = 0;
