@@ -5,7 +5,6 @@
 
 #include "sim/replay/page.h"
 #include "sim/story.h"
-#include "sim/world/run.h"
 
 namespace asterias::sim {
 namespace {

@@ -5,7 +5,6 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
-#include "base/prng.h"
 
 namespace asterias::quorum {
 namespace {

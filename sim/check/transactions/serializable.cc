@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "sim/check/atomic.h"
-#include "sim/check/history.h"
 
 namespace asterias::sim {
 

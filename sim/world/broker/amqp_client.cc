@@ -1,7 +1,5 @@
 #include "sim/world/broker/amqp_client.h"
 
-#include "proto/amqp/table.h"
-
 namespace asterias::sim {
 namespace {
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/check.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::sim {

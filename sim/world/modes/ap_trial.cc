@@ -4,9 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "service/ap/links.h"
-#include "service/ap/placement.h"
-
 namespace asterias::sim {
 namespace {
 

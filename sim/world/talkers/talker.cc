@@ -1,7 +1,5 @@
 #include "sim/world/talkers/talker.h"
 
-#include "port/sync.h"
-
 namespace asterias::sim {
 
 Roamer::Roamer(port::Shard& shard, std::vector<port::Address> doors,

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "app/config/toml_internal.h"
-#include "wire/json/json.h"
 
 namespace asterias::config {
 namespace {

@@ -13,7 +13,6 @@
 #include "base/check.h"
 #include "client/console/version.h"
 #include "client/options.h"
-#include "proto/cli/command.h"
 
 namespace asterias::app {
 namespace {

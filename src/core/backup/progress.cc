@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "core/backup/limits.def"
-#include "core/stream/types.h"
 
 namespace asterias::backup {
 namespace {

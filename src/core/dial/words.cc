@@ -5,8 +5,6 @@
 #include "base/ascii.h"
 #include "base/checksum/crc32c.h"
 #include "base/text.h"
-#include "wire/reader.h"
-#include "wire/writer.h"
 
 namespace asterias::dial {
 namespace {

@@ -5,7 +5,6 @@
 #include <numeric>
 
 #include "base/big_endian.h"
-#include "wire/writer.h"
 
 namespace asterias::feed {
 namespace {

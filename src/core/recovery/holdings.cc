@@ -2,9 +2,6 @@
 
 #include <algorithm>
 
-#include "wire/reader.h"
-#include "wire/writer.h"
-
 namespace asterias::recovery {
 namespace {
 

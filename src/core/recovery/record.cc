@@ -3,8 +3,6 @@
 #include <algorithm>
 
 #include "core/raft/types.h"
-#include "wire/reader.h"
-#include "wire/writer.h"
 
 namespace asterias::recovery {
 namespace {

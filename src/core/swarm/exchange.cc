@@ -4,8 +4,6 @@
 #include <bit>
 
 #include "base/check.h"
-#include "wire/reader.h"
-#include "wire/writer.h"
 
 namespace asterias::swarm {
 namespace {

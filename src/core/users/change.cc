@@ -13,7 +13,6 @@
 #include "core/users/restore.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
-#include "core/users/users.h"
 
 namespace asterias::users {
 namespace {

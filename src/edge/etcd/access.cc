@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "edge/shared/gateway.h"
-#include "wire/json/json.h"
 
 namespace asterias::edge_etcd {
 namespace {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "edge/shared/gateway.h"
-#include "wire/json/writer.h"
 
 namespace asterias::edge_etcd {
 namespace {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/big_endian.h"
 #include "facet/chunk/calls.h"
 
 namespace asterias::edge {

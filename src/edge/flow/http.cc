@@ -2,7 +2,6 @@
 
 #include "edge/http/api.h"
 #include "facet/flow/requests.h"
-#include "proto/http/url.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_flow {

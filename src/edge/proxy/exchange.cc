@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/hash.h"
-#include "edge/proxy/heads.h"
 #include "edge/proxy/http2/grpc.h"
 #include "edge/proxy/limits.def"
 

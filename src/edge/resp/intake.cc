@@ -1,6 +1,5 @@
 #include "edge/resp/intake.h"
 
-#include <algorithm>
 #include <string>
 
 #include "edge/resp/client.h"

@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <map>
 
-#include "base/big_endian.h"
 #include "facet/consumer/epochs/calls.h"
 
 namespace asterias::consumer {

@@ -1,7 +1,6 @@
 #include "facet/definitions/definitions.h"
 
 #include <algorithm>
-#include <set>
 
 #include "core/users/rabbitmq.h"
 #include "core/users/rules.h"

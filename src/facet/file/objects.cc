@@ -3,7 +3,6 @@
 #include <tuple>
 
 #include "base/ascii.h"
-#include "base/big_endian.h"
 #include "core/store/limits.def"
 #include "facet/file/buckets.h"
 #include "facet/file/envelope.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <ranges>
 
-#include "facet/queue/exchanges/exchange_types.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/topology.h"
 

@@ -4,7 +4,6 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
-#include "proto/http/request.h"
 #include "wire/json/json.h"
 
 namespace asterias::acme {

@@ -1,6 +1,5 @@
 #include "proto/amqp/frame.h"
 
-#include "base/big_endian.h"
 #include "base/text.h"
 
 namespace asterias::amqp {

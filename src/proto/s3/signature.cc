@@ -6,7 +6,6 @@
 
 #include "base/ascii.h"
 #include "base/result.h"
-#include "proto/http/url.h"
 #include "proto/s3/dates.h"
 #include "proto/s3/payload.h"
 #include "wire/json/json.h"

@@ -6,8 +6,6 @@
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
 
-#include "base/check.h"
-
 namespace asterias::runtime {
 namespace {
 

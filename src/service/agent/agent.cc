@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/ascii.h"
-#include "core/peer/peer.h"
 
 namespace asterias::agent {
 namespace {

@@ -1,7 +1,6 @@
 #include "service/agent/calls.h"
 
 #include "base/ascii.h"
-#include "wire/members.h"
 
 namespace asterias::agent {
 namespace {

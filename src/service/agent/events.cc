@@ -1,7 +1,6 @@
 #include "service/agent/events.h"
 
 #include "base/text.h"
-#include "core/peer/peer.h"
 #include "service/agent/limits.def"
 
 namespace asterias::agent {

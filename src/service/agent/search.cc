@@ -1,7 +1,5 @@
 #include "service/agent/search.h"
 
-#include "core/peer/peer.h"
-
 namespace asterias::agent {
 namespace {
 

@@ -6,7 +6,6 @@
 
 #include "base/ascii.h"
 #include "service/agent/limits.def"
-#include "wire/members.h"
 
 namespace asterias::agent {
 namespace {

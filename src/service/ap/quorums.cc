@@ -2,7 +2,6 @@
 
 #include "base/mutant.h"
 #include "facet/ap/rules.h"
-#include "wire/errors/kinds.h"
 
 namespace asterias::ap {
 namespace {

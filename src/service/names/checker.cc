@@ -5,7 +5,6 @@
 #include "facet/names/requests.h"
 #include "facet/route/rules.h"
 #include "port/net.h"
-#include "port/sync.h"
 
 namespace asterias::names {
 namespace {

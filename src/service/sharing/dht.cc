@@ -1,7 +1,5 @@
 #include "service/sharing/dht.h"
 
-#include "wire/json/writer.h"
-
 namespace asterias::sharing {
 namespace {
 

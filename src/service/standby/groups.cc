@@ -2,9 +2,6 @@
 
 #include "core/catalogue/rings.h"
 #include "core/standby/group.h"
-#include "core/standby/keyspaces.h"
-#include "core/stream/types.h"
-#include "service/node/identity/keyspaces.h"
 
 namespace asterias::standby {
 namespace {

@@ -2,8 +2,6 @@
 
 #include <dlfcn.h>
 
-#include "base/check.h"
-
 namespace asterias::app::from_kafka {
 namespace {
 

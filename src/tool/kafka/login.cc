@@ -6,7 +6,6 @@
 #include <ranges>
 
 #include "client/console/secret.h"
-#include "proto/http/url.h"
 
 namespace asterias::app::from_kafka {
 namespace {

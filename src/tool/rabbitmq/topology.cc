@@ -11,7 +11,6 @@
 #include "facet/definitions/export.h"
 #include "facet/queue/api.h"
 #include "facet/queue/names.h"
-#include "proto/http/url.h"
 #include "wire/json/json.h"
 
 namespace asterias::app::from_rabbitmq {

@@ -11,8 +11,6 @@
 #include "base/text.h"
 #include "tool/store/rclone.h"
 #include "tool/store/threaded_store.h"
-#include "wire/reader.h"
-#include "wire/writer.h"
 
 namespace asterias::app {
 namespace {

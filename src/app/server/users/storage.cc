@@ -16,8 +16,6 @@
 #include "runtime/epoll/password.h"
 #include "service/cluster/calls.h"
 #include "wire/errors/kinds.h"
-#include "wire/reader.h"
-#include "wire/writer.h"
 
 namespace asterias::app {
 namespace {

@@ -1,6 +1,5 @@
 #include "edge/kafka/coordinator/asking.h"
 
-#include "core/store/evaluation.h"
 #include "edge/kafka/cluster/listing.h"
 
 namespace asterias::edge_kafka {

@@ -5,7 +5,6 @@
 #include "edge/kafka/handlers.h"
 #include "facet/consumer/epochs/calls.h"
 #include "facet/consumer/epochs/embedded.h"
-#include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
 namespace {

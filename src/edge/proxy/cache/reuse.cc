@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "edge/proxy/limits.def"
-#include "proto/http/server.h"
 
 namespace asterias::edge_proxy {
 namespace {

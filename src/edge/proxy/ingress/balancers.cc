@@ -1,7 +1,5 @@
 #include "edge/proxy/ingress/balancers.h"
 
-#include "proto/http/message.h"
-
 namespace asterias::edge_proxy {
 namespace {
 

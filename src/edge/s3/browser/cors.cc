@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "edge/s3/call.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/browser/cors.h"
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "edge/s3/lifecycle/document.h"
-#include "proto/http/url.h"
 
 namespace asterias::edge_s3 {
 namespace {

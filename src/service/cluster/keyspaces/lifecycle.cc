@@ -2,8 +2,6 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/rings.h"
-#include "core/transaction/step.h"
-#include "service/node/identity/keyspaces.h"
 
 namespace asterias::node {
 namespace {

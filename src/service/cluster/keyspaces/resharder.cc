@@ -2,7 +2,6 @@
 
 #include <set>
 
-#include "core/catalogue/nodes.h"
 #include "core/site/phase.h"
 #include "service/cluster/calls.h"
 

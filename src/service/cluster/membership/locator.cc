@@ -4,8 +4,6 @@
 
 #include "service/cluster/calls.h"
 #include "service/node/shard/node_shard.h"
-#include "wire/reader.h"
-#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

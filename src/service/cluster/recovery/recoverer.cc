@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "base/time.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/rings.h"
 #include "service/cluster/calls.h"

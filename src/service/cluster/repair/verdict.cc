@@ -3,8 +3,6 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "wire/reader.h"
-#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "core/recovery/record.h"
-#include "core/store/facet.h"
 #include "service/node/identity/store.h"
 #include "service/node/shard/node_shard.h"
 

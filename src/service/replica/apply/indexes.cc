@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "core/store/indexes/deadlines.h"
-#include "port/sync.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {

@@ -4,8 +4,6 @@
 #include <bit>
 #include <cstring>
 
-#include "base/check.h"
-
 namespace asterias::replica {
 namespace {
 

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "port/sync.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {

@@ -2,10 +2,7 @@
 
 #include <utility>
 
-#include "base/check.h"
 #include "core/store/request_result.h"
-#include "service/replica/apply/state.h"
-#include "service/replica/driver/group.h"
 
 namespace asterias::replica {
 namespace {

@@ -1,7 +1,5 @@
 #include "service/replica/feed/applied_history.h"
 
-#include "base/check.h"
-
 namespace asterias::replica {
 
 port::Task<Result<void>> AppliedHistory::load(port::Engine& engine, port::Shard& shard,

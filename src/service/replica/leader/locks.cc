@@ -6,7 +6,6 @@
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
-#include "service/execute/execute.h"
 #include "service/replica/limits.def"
 
 namespace asterias::replica {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/check.h"
 #include "core/catalogue/restore.h"
 #include "core/standby/group.h"
 #include "core/store/well_formed.h"

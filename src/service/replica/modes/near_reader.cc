@@ -4,7 +4,6 @@
 
 #include "base/mutant.h"
 #include "facet/all/evaluate.h"
-#include "service/replica/driver/group.h"
 #include "service/replica/leader/offload.h"
 
 namespace asterias::replica {
