@@ -1,13 +1,18 @@
-#include "app/sharing/commands.h"
+// asterias share, fetch, peers put and peers get. Each returns the exit
+// code. Threading: one thread.
+#include "app/file/commands.h"
 
 #include <algorithm>
 #include <cmath>
+#include <cstdint>
 #include <cstdio>
 #include <filesystem>
+#include <string>
 #include <thread>
 
-#include "app/file/commands.h"
 #include "base/backoff.h"
+#include "client/access.h"
+#include "client/agent/link.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/files/progress.h"
@@ -16,6 +21,22 @@
 
 namespace asterias::app {
 namespace {
+
+struct ValueOptions {
+    AgentAccess agent;
+    std::string key, value;
+    double ttl_s = 86'400;
+    bool raw = false, shows_cost = false;
+};
+
+struct ShareOptions {
+    AgentAccess agent;
+    AccessOptions cluster;  // the cluster that stores `object`
+    std::string path, id, object;
+    uint64_t rate = 0;
+    double wait_s = 0;  // or 0 for the agent's default
+    bool lists = false, stops = false, replaces = false, quiet = false;
+};
 
 namespace fs = std::filesystem;
 
@@ -215,7 +236,7 @@ int run_fetch(const ShareOptions& options) {
     return kDone;
 }
 
-// Both return kCheckFailed if the file was not found.
+// This and run_fetch() return kCheckFailed if the file was not found.
 int run_share(const ShareOptions& options) {
     const Caller caller{"share", "--data", options.agent.json};
     if (options.lists) return list_shares(options, caller);

@@ -1,4 +1,4 @@
-// Makes the words of the command, and runs the operations that are one change.
+// Makes the words of the command, and runs its operations.
 #include "app/topic/command.h"
 
 #include <algorithm>

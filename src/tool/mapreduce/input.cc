@@ -424,7 +424,7 @@ Result<std::vector<Split>> topic_splits(const Location& topic, const InputContex
     return splits;
 }
 
-// These two are in input.cc. A key or a record is the line KEY<TAB>VALUE.
+// A key or a record is the line KEY<TAB>VALUE.
 Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const InputContext& context) {
     const resp::Value partitions =
         TRY(ask_about(keyspace, {"ASTERIAS.KEYS", keyspace.name}, context));

@@ -1,5 +1,5 @@
-#include "tool/spark/spark.h"
-
+// The commands that run Spark as programs of the cluster. Each returns its exit
+// code. Threading: one thread.
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
@@ -19,11 +19,31 @@
 #include "runtime/epoll/tls/certificates.h"
 #include "tool/job/client.h"
 #include "tool/mapreduce/input.h"
+#include "tool/mapreduce/job.h"
 #include "tool/spark/package.h"
 #include "wire/admin/status.h"
 
 namespace asterias::spark {
 namespace {
+
+struct Options {
+    app::AccessOptions access;
+    std::string home;  // of Spark; empty: SPARK_HOME, or the one whose spark-submit is in PATH
+    uint64_t memory_bytes = uint64_t{2} << 30;  // of a worker or a driver, with its children
+    bool json = false;
+
+    // For up.
+    uint64_t workers = 0;  // or 0 for one on each node
+    uint64_t cores = 0;    // of a worker, or 0 for all of its machine
+    uint16_t port = 7077;
+
+    // For submit.
+    std::string name;
+    std::string master;  // a URL, or empty for the master of `up`
+    std::string script;
+    std::vector<std::string> arguments, settings, files;
+    bool detaches = false, restarts = false;
+};
 
 template <typename T>
 using SparkOutcome = std::expected<T, int>;

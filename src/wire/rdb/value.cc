@@ -13,7 +13,7 @@ namespace {
 using enum Encoding;
 using enum Packed::Layout;
 
-// value.cc: what is passed over.
+// What is passed over.
 void skip_array(Input& in) {
     constexpr uint64_t kInteger = 1, kDouble = 2;
     uint64_t left = in.length();
