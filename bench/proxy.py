@@ -22,15 +22,19 @@ def load(bench: Bench, system: System, port: int, path: str) -> Figures:
     return figures
 
 
+def add_route(ours: System, port: int, backend: int) -> None:
+    with Resp(("127.0.0.1", ours.ports[0]), 60) as client:
+        client.call("SERVICE.REGISTER", "web", "web-1", "127.0.0.1", backend)
+        client.call("PROXY.SET", "route", "web", '{"service": "web"}')
+    wait_until("the route works", partial(get, port), 60)
+
+
 def compare(bench: Bench, backend: int) -> None:
     ours, port = bench.asterias(1), free_port_base(1)
     ours.command += f" --proxy-port {port} --shards 1"
     peers = [bench.make(Haproxy, backend), bench.make(Nginx, backend)]
     with bench.running(ours, *peers):
-        with Resp(("127.0.0.1", ours.ports[0]), 60) as client:
-            client.call("SERVICE.REGISTER", "web", "web-1", "127.0.0.1", backend)
-            client.call("PROXY.SET", "route", "web", '{"service": "web"}')
-        wait_until("the route works", partial(get, port), 60)
+        add_route(ours, port, backend)
         for path, size in BODY_BYTES.items():
             own, *theirs = bench.alternate(
                 partial(load, bench, ours, port, path),

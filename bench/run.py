@@ -28,6 +28,7 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(ROOT, "bench"), os.path.join(ROOT, "tests")]
+import builds  # noqa: E402
 import changes  # noqa: E402
 import coordination  # noqa: E402
 import data_types  # noqa: E402
@@ -327,6 +328,9 @@ class Groups(Bench):
     def group_proxy(self):
         proxy.proxy(self)
 
+    def group_builds(self):
+        builds.builds(self)
+
     def group_modes(self):
         modes.modes(self)
 
@@ -369,7 +373,7 @@ GROUPS = (
     " tls connections http sizes cold habits types large changes coordination dns sql queues topics"
     " records mqtt objects proxy flows modes programs agents sharing redis-benchmark"
 ).split()
-ON_REQUEST = ["run-tests"]
+ON_REQUEST = ["run-tests", "builds"]
 WITHOUT_GENERATOR = {"records", "objects"}
 
 
@@ -414,10 +418,11 @@ def main():
         default=os.path.join(ROOT, "build/release/asterias"),
         help="the program that is measured",
     )
+    parser.add_argument("--other", help="another build of the program, for the rows builds")
     parser.add_argument("--port-step", type=int, default=1)
     parser.add_argument(
         "--rows",
-        help="comma-separated; default: all of " + " ".join(GROUPS) + "; on request: run-tests",
+        help=f"comma-separated; default: {' '.join(GROUPS)}; on request: {' '.join(ON_REQUEST)}",
     )
     parser.add_argument(
         "--keys-max",
@@ -478,6 +483,8 @@ def main():
         groups = options.rows.split(",")
     if unknown := set(groups) - set(GROUPS + ON_REQUEST):
         parser.error("unknown rows: " + " ".join(sorted(unknown)))
+    if "builds" in groups and not options.other:
+        parser.error("the rows builds need --other PROGRAM")
     if set(groups) - WITHOUT_GENERATOR and not os.path.exists(options.load):
         parser.error("build it first: cmake --build build/release --target asterias-load")
     saved = measure(options, groups)
