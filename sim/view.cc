@@ -5,6 +5,7 @@
 
 #include "sim/replay/page.h"
 #include "sim/story.h"
+#include "sim/world/run.h"
 
 namespace asterias::sim {
 namespace {

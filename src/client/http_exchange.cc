@@ -7,7 +7,9 @@
 #include <curl/curl.h>
 #include <dlfcn.h>
 
+#include "base/check.h"
 #include "proto/http/request.h"
+#include "runtime/epoll/system.h"
 
 namespace asterias::app {
 namespace {

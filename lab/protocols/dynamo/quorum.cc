@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "base/prng.h"
 
 namespace asterias::quorum {
 namespace {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sim/check/atomic.h"
+#include "sim/check/history.h"
 
 namespace asterias::sim {
 

@@ -1,5 +1,7 @@
 #include "sim/world/broker/amqp_client.h"
 
+#include "proto/amqp/table.h"
+
 namespace asterias::sim {
 namespace {
 

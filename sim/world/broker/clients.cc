@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/check.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::sim {

@@ -4,10 +4,12 @@
 
 #include "core/catalogue/units.h"
 #include "edge/file/download.h"
+#include "edge/file/upload.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/lifecycle/rules.h"
 #include "facet/queue/groups/places.h"
 #include "sim/world/stream/restored.h"
+#include "wire/json/json.h"
 
 namespace asterias::sim {
 namespace {

@@ -4,6 +4,9 @@
 #include <set>
 #include <utility>
 
+#include "service/ap/links.h"
+#include "service/ap/placement.h"
+
 namespace asterias::sim {
 namespace {
 

@@ -4,10 +4,12 @@
 #include <array>
 #include <charconv>
 
+#include "base/check.h"
 #include "core/store/calls.h"
 #include "sim/world/files/file_trial.h"
 #include "sim/world/modes/ap_trial.h"
 #include "sim/world/stream/restored.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::sim {
 namespace {

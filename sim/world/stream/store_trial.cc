@@ -3,6 +3,7 @@
 #include "base/checksum/crc32c.h"
 #include "core/restore/moment.h"
 #include "port/co_try.h"
+#include "port/sync.h"
 #include "service/backup/service.h"
 #include "service/node/node.h"
 #include "service/restore/items.h"

@@ -1,5 +1,7 @@
 #include "sim/world/talkers/talker.h"
 
+#include "port/sync.h"
+
 namespace asterias::sim {
 
 Roamer::Roamer(port::Shard& shard, std::vector<port::Address> doors,

@@ -8,8 +8,10 @@
 #include "base/text.h"
 #include "base/units/units.h"
 #include "client/console/json_output.h"
+#include "client/console/text.h"
 #include "client/login.h"
 #include "client/tls/expired_authority.h"
+#include "wire/admin/nodes.h"
 
 namespace asterias::app {
 namespace {

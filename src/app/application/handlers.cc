@@ -8,16 +8,22 @@
 #include "app/config/contradictions.h"
 #include "app/config/load.h"
 #include "app/config/settings.h"
+#include "base/result.h"
 #include "base/text.h"
 #include "core/users/application.h"
 #include "core/users/owners/grants.h"
+#include "edge/application/holdings.h"
+#include "edge/shared/guard.h"
 #include "edge/shared/users/sight.h"
 #include "facet/file/limits.def"
 #include "facet/queue/api.h"
+#include "port/co_try.h"
+#include "port/net.h"
 #include "port/sync.h"
 #include "runtime/epoll/password.h"
 #include "service/cluster/access.h"
 #include "wire/admin/nodes.h"
+#include "wire/json/writer.h"
 
 // The environment variables with which an application reaches a node.
 // Threading: pure functions.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "app/config/toml_internal.h"
+#include "wire/json/json.h"
 
 namespace asterias::config {
 namespace {

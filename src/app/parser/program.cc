@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "client/console/version.h"
 #include "client/options.h"
+#include "proto/cli/command.h"
 
 namespace asterias::app {
 namespace {

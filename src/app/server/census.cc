@@ -6,6 +6,7 @@
 #include "app/server/machine.h"
 #include "app/server/process.h"
 #include "client/console/version.h"
+#include "port/sync.h"
 #include "service/node/shard/status.h"
 
 namespace asterias::app {

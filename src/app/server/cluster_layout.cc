@@ -1,6 +1,9 @@
 #include "app/server/cluster_layout.h"
 
 #include "service/execute/copies.h"
+#include "service/node/identity/keyspaces.h"
+#include "service/node/shard/options.h"
+#include "service/node/shard/status.h"
 
 namespace asterias::app {
 namespace {

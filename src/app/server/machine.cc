@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "app/config/identity_file.h"
+#include "app/config/memory.h"
 #include "app/server/limits.def"
 
 namespace asterias::app {

@@ -9,6 +9,7 @@
 #include <thread>
 #include <unistd.h>
 
+#include "app/cli/port_operation.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/reply_map.h"

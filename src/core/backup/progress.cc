@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/backup/limits.def"
+#include "core/stream/types.h"
 
 namespace asterias::backup {
 namespace {

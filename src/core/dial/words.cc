@@ -5,6 +5,8 @@
 #include "base/ascii.h"
 #include "base/checksum/crc32c.h"
 #include "base/text.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::dial {
 namespace {

@@ -5,6 +5,7 @@
 #include <numeric>
 
 #include "base/big_endian.h"
+#include "wire/writer.h"
 
 namespace asterias::feed {
 namespace {

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "wire/reader.h"
+#include "wire/writer.h"
+
 namespace asterias::recovery {
 namespace {
 

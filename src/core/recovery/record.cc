@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "core/raft/types.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::recovery {
 namespace {

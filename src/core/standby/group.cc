@@ -8,6 +8,7 @@
 #include "core/store/command.h"
 #include "core/store/items.h"
 #include "core/stream/rows.h"
+#include "core/stream/types.h"
 #include "core/transaction/ledger.h"
 #include "core/transaction/step.h"
 

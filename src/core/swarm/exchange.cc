@@ -4,6 +4,8 @@
 #include <bit>
 
 #include "base/check.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::swarm {
 namespace {

@@ -13,6 +13,7 @@
 #include "core/users/restore.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
+#include "core/users/users.h"
 
 namespace asterias::users {
 namespace {

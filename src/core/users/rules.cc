@@ -8,7 +8,9 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "core/users/application.h"
+#include "core/users/etcd.h"
 #include "core/users/kafka.h"
+#include "core/users/mqtt.h"
 #include "core/users/rabbitmq.h"
 
 namespace asterias::users {

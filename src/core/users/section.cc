@@ -5,6 +5,7 @@
 #include "core/users/kafka.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
+#include "core/users/users.h"
 
 namespace asterias::users {
 

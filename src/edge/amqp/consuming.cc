@@ -3,6 +3,7 @@
 #include "base/ascii.h"
 #include "edge/amqp/declarations.h"
 #include "edge/shared/gateway.h"
+#include "facet/queue/settings.h"
 
 namespace asterias::edge_amqp {
 namespace {

@@ -4,6 +4,8 @@
 #include "edge/shared/http_client.h"
 #include "port/co_try.h"
 #include "port/net.h"
+#include "proto/acme/objects.h"
+#include "proto/http/url.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_certificate {

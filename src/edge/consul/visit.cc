@@ -3,6 +3,7 @@
 #include "base/ascii.h"
 #include "edge/consul/limits.def"
 #include "edge/http/door.h"
+#include "edge/shared/users/logins.h"
 #include "facet/rights/check.h"
 #include "wire/errors/kinds.h"
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/store/facet.h"
 #include "facet/sql/servers.h"
 #include "service/cluster/health/status.h"
 #include "service/cluster/services.h"

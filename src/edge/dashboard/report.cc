@@ -4,6 +4,8 @@
 #include <charconv>
 
 #include "wire/admin/clients.h"
+#include "wire/json/json.h"
+#include "wire/json/writer.h"
 
 namespace asterias::dashboard {
 namespace {

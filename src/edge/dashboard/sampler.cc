@@ -8,6 +8,7 @@
 #include "edge/dashboard/limits.def"
 #include "service/cluster/calls.h"
 #include "service/rpc/call.h"
+#include "wire/json/writer.h"
 
 namespace asterias::dashboard {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/shared/gateway.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_etcd {
 namespace {

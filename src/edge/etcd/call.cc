@@ -5,6 +5,7 @@
 #include "edge/etcd/services.h"
 #include "edge/etcd/watch_stream.h"
 #include "edge/shared/gateway.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_etcd {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/shared/gateway.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_etcd {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/store/facet.h"
 #include "edge/etcd/watch_stream.h"
 #include "edge/shared/gateway.h"
 #include "facet/etcd/store.h"

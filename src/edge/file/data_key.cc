@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/big_endian.h"
 #include "facet/chunk/calls.h"
 
 namespace asterias::edge {

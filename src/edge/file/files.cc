@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/backoff.h"
+#include "core/store/evaluation.h"
 #include "edge/file/limits.def"
 #include "edge/shared/gateway.h"
 #include "edge/topic/topics.h"

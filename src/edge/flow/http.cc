@@ -2,6 +2,7 @@
 
 #include "edge/http/api.h"
 #include "facet/flow/requests.h"
+#include "proto/http/url.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_flow {

@@ -5,6 +5,8 @@
 #include "edge/http/gate.h"
 #include "edge/http/openapi.h"
 #include "facet/all/tables.h"
+#include "wire/json/json.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_http {
 namespace {

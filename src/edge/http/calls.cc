@@ -6,12 +6,17 @@
 #include <cmath>
 
 #include "base/ascii.h"
+#include "base/big_endian.h"
 #include "base/hash.h"
 #include "edge/http/limits.def"
 #include "edge/shared/api.h"
+#include "edge/shared/rows.h"
 #include "port/sync.h"
+#include "proto/resp/command_table.h"
 #include "service/execute/fingerprint.h"
 #include "wire/errors/kinds.h"
+#include "wire/json/json.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_http {
 namespace {

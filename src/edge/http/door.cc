@@ -1,7 +1,9 @@
 #include "edge/http/door.h"
 
 #include <algorithm>
+#include <deque>
 
+#include "edge/http/events.h"
 #include "edge/http/gate.h"
 #include "edge/http/limits.def"
 #include "edge/shared/records/roll.h"

@@ -5,7 +5,9 @@
 
 #include "facet/rights/check.h"
 #include "port/sync.h"
+#include "proto/http/request.h"
 #include "proto/resp/errors.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_http {
 namespace {

@@ -1,5 +1,6 @@
 #include "edge/kafka/store.h"
 
+#include "core/store/facet.h"
 #include "edge/shared/gateway.h"
 #include "service/feed/channel.h"
 #include "wire/errors/kinds.h"

@@ -4,8 +4,10 @@
 
 #include "edge/management/limits.def"
 #include "edge/shared/users/sight.h"
+#include "facet/queue/names.h"
 #include "facet/rights/check.h"
 #include "port/sync.h"
+#include "service/feed/channel.h"
 #include "wire/errors/kinds.h"
 #include "wire/json/document.h"
 

@@ -1,7 +1,10 @@
 #include "edge/proxy/call.h"
 
 #include "edge/proxy/exchange.h"
+#include "edge/proxy/heads.h"
+#include "edge/shared/trace/tracer.h"
 #include "facet/route/requests.h"
+#include "proto/http/message.h"
 
 namespace asterias::edge_proxy {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "edge/proxy/heads.h"
 #include "edge/proxy/http2/grpc.h"
 #include "edge/proxy/limits.def"
 

@@ -1,5 +1,6 @@
 #include "edge/proxy/login.h"
 
+#include "edge/shared/users/logins.h"
 #include "facet/rights/check.h"
 #include "facet/route/api.h"
 #include "proto/resp/errors.h"

@@ -2,10 +2,15 @@
 
 #include <algorithm>
 
+#include "edge/proxy/cache/reuse.h"
+#include "edge/proxy/heads.h"
 #include "edge/proxy/http2/grpc.h"
+#include "edge/proxy/ingress/listeners.h"
 #include "edge/proxy/ingress/logged_outlet.h"
+#include "edge/proxy/table.h"
 #include "facet/route/paths.h"
 #include "facet/route/requests.h"
+#include "proto/http/message.h"
 
 namespace asterias::edge_proxy {
 namespace {

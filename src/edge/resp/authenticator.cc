@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "edge/resp/client.h"
 #include "edge/resp/limits.def"
+#include "edge/resp/write.h"
 #include "edge/shared/commands/admin.h"
 #include "proto/resp/errors.h"
 

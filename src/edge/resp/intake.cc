@@ -1,5 +1,6 @@
 #include "edge/resp/intake.h"
 
+#include <algorithm>
 #include <string>
 
 #include "edge/resp/client.h"

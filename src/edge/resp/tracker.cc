@@ -1,8 +1,10 @@
 #include "edge/resp/tracker.h"
 
+#include "core/store/evaluation.h"
 #include "edge/resp/client.h"
 #include "edge/resp/limits.def"
 #include "edge/resp/session.h"
+#include "facet/script/call.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge_resp {

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "base/result.h"
 #include "edge/s3/transfer.h"
+#include "proto/http/url.h"
 
 namespace asterias::edge_s3 {
 namespace {

@@ -1,5 +1,6 @@
 #include "edge/s3/call.h"
 
+#include "core/users/users.h"
 #include "edge/s3/browser/form.h"
 #include "edge/s3/limits.def"
 

@@ -6,6 +6,7 @@
 #include "edge/file/download.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/browser/cors.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_s3 {
 namespace {

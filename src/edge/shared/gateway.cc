@@ -1,10 +1,12 @@
 #include "edge/shared/gateway.h"
 
 #include <algorithm>
+#include <list>
 
 #include "base/databases.h"
 #include "core/store/fence.h"
 #include "edge/shared/api.h"
+#include "edge/shared/call.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/batch.h"
 #include "edge/shared/commands/messages.h"

@@ -9,8 +9,11 @@
 #include "edge/shared/lifetime.h"
 #include "edge/shared/records/roll.h"
 #include "edge/shared/users/logins.h"
+#include "edge/web/exchange.h"
 #include "edge/web/limits.def"
+#include "edge/web/options.h"
 #include "port/scope.h"
+#include "proto/http/request.h"
 #include "proto/http/server.h"
 
 namespace asterias::edge_web {

@@ -4,10 +4,15 @@
 
 #include "edge/file/download.h"
 #include "edge/file/upload.h"
+#include "edge/shared/gateway.h"
+#include "edge/shared/users/logins.h"
+#include "edge/web/exchange.h"
 #include "edge/webhdfs/limits.def"
 #include "edge/webhdfs/request.h"
 #include "edge/webhdfs/tree.h"
 #include "port/sync.h"
+#include "proto/http/url.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge_webhdfs {
 

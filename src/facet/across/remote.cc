@@ -7,6 +7,7 @@
 #include "base/big_endian.h"
 #include "base/check.h"
 #include "base/mutant.h"
+#include "core/store/evaluation.h"
 #include "core/store/items.h"
 #include "core/store/well_formed.h"
 #include "facet/all/evaluate.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/transaction/participant.h"
 #include "facet/script/call.h"
 
 namespace asterias::across {

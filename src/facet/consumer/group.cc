@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <map>
 
+#include "base/big_endian.h"
 #include "facet/consumer/epochs/calls.h"
 
 namespace asterias::consumer {

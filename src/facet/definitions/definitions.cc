@@ -1,6 +1,7 @@
 #include "facet/definitions/definitions.h"
 
 #include <algorithm>
+#include <set>
 
 #include "core/users/rabbitmq.h"
 #include "core/users/rules.h"

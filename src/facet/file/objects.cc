@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "base/ascii.h"
+#include "base/big_endian.h"
 #include "core/store/limits.def"
 #include "facet/file/buckets.h"
 #include "facet/file/envelope.h"

@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "facet/flow/placeholders.h"
+#include "facet/flow/requests.h"
 #include "facet/names/path.h"
 #include "proto/http/message.h"
 

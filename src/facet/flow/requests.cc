@@ -1,6 +1,7 @@
 #include "facet/flow/requests.h"
 
 #include "base/ascii.h"
+#include "base/big_endian.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "core/store/arguments.h"

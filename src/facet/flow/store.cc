@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "core/store/lease.h"
 #include "facet/flow/definition.h"
+#include "facet/flow/work.h"
 
 namespace asterias::flow {
 namespace {

@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "facet/flow/placeholders.h"
+#include "facet/flow/requests.h"
 #include "proto/http/message.h"
 #include "wire/errors/kinds.h"
 #include "wire/json/document.h"

@@ -1,5 +1,6 @@
 #include "facet/mqtt/messages.h"
 
+#include "base/big_endian.h"
 #include "core/store/lease.h"
 #include "facet/mqtt/subscriptions.h"
 #include "proto/mqtt/topic.h"

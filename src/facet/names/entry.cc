@@ -1,6 +1,8 @@
 #include "facet/names/entry.h"
 
 #include "facet/names/requests.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::names {
 namespace {

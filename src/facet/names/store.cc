@@ -1,5 +1,6 @@
 #include "facet/names/store.h"
 
+#include "base/big_endian.h"
 #include "core/store/lease.h"
 #include "facet/names/requests.h"
 

@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "facet/queue/consumers.h"
+#include "facet/queue/exchanges/exchange_types.h"
 #include "facet/queue/groups/mail.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/routing.h"

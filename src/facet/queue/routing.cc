@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "facet/queue/exchanges/exchange_types.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/topology.h"
 

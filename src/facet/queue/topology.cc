@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "facet/queue/exchanges/exchange_types.h"
 #include "facet/queue/groups/mail.h"
 #include "facet/queue/message_store.h"
 #include "facet/queue/policy/governing.h"

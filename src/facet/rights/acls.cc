@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/check.h"
 #include "core/users/kafka.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "base/check.h"
 #include "core/users/rules.h"
 #include "facet/rights/check.h"
 #include "proto/resp/command_info.h"

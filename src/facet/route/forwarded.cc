@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "facet/route/paths.h"
+#include "proto/http/message.h"
 
 namespace asterias::route {
 namespace {

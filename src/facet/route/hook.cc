@@ -6,6 +6,7 @@
 #include "facet/lua/sha1.h"
 #include "facet/route/limits.def"
 #include "facet/route/rules.h"
+#include "proto/http/message.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::route {

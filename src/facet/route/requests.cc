@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "core/store/facet.h"
 #include "facet/parse/request.h"
+#include "proto/http/message.h"
 #include "wire/json/document.h"
 
 namespace asterias::route {

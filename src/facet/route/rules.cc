@@ -9,6 +9,7 @@
 #include "facet/route/limits.def"
 #include "facet/route/paths.h"
 #include "facet/route/requests.h"
+#include "proto/http/request.h"
 
 namespace asterias::route {
 namespace {

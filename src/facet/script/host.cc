@@ -1,5 +1,6 @@
 #include "facet/script/host.h"
 
+#include "core/store/evaluation.h"
 #include "facet/script/limits.def"
 
 namespace asterias::kv {

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/checksum/crc32c.h"
 #include "base/hash.h"
+#include "facet/topic/log.h"
 #include "facet/topic/producers.h"
 
 namespace asterias::topic {

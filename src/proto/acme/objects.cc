@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "proto/http/request.h"
 #include "wire/json/json.h"
 
 namespace asterias::acme {

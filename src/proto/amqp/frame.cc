@@ -1,5 +1,6 @@
 #include "proto/amqp/frame.h"
 
+#include "base/big_endian.h"
 #include "base/text.h"
 
 namespace asterias::amqp {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/result.h"
+#include "proto/http/message.h"
 #include "proto/policy/limits.def"
 
 namespace asterias::s3 {

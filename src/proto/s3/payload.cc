@@ -12,6 +12,7 @@
 #include "base/checksum/crc32c.h"
 #include "base/hash.h"
 #include "base/result.h"
+#include "proto/http/message.h"
 #include "wire/json/json.h"
 
 namespace asterias::s3 {

@@ -5,6 +5,8 @@
 
 #include "base/result.h"
 #include "base/text.h"
+#include "proto/http/request.h"
+#include "proto/http/url.h"
 #include "proto/s3/dates.h"
 #include "proto/s3/payload.h"
 #include "wire/json/json.h"

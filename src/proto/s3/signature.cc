@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/result.h"
+#include "proto/http/url.h"
 #include "proto/s3/dates.h"
 #include "proto/s3/payload.h"
 #include "wire/json/json.h"

@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/result.h"
 #include "base/text.h"
+#include "proto/http/url.h"
 #include "proto/s3/dates.h"
 
 namespace asterias::s3 {

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "base/big_endian.h"
 #include "base/text.h"
+#include "proto/http/message.h"
 #include "proto/trace/limits.def"
 
 namespace asterias::trace {

@@ -6,6 +6,8 @@
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
 
+#include "base/check.h"
+
 namespace asterias::runtime {
 namespace {
 

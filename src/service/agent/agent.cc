@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "core/peer/peer.h"
 
 namespace asterias::agent {
 namespace {

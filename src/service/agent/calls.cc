@@ -1,6 +1,7 @@
 #include "service/agent/calls.h"
 
 #include "base/ascii.h"
+#include "wire/members.h"
 
 namespace asterias::agent {
 namespace {

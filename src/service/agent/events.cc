@@ -1,6 +1,7 @@
 #include "service/agent/events.h"
 
 #include "base/text.h"
+#include "core/peer/peer.h"
 #include "service/agent/limits.def"
 
 namespace asterias::agent {

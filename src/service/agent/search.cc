@@ -1,5 +1,7 @@
 #include "service/agent/search.h"
 
+#include "core/peer/peer.h"
+
 namespace asterias::agent {
 namespace {
 

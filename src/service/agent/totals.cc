@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "service/agent/limits.def"
+#include "wire/members.h"
 
 namespace asterias::agent {
 namespace {

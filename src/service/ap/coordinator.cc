@@ -8,6 +8,9 @@
 #include "core/store/evaluation.h"
 #include "facet/ap/cell.h"
 #include "facet/ap/rules.h"
+#include "service/ap/exchange.h"
+#include "wire/errors/kinds.h"
+#include "wire/members.h"
 
 namespace asterias::ap {
 namespace {

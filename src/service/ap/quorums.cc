@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "facet/ap/rules.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::ap {
 namespace {

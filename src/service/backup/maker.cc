@@ -5,6 +5,8 @@
 
 #include "base/backoff.h"
 #include "base/hash.h"
+#include "core/backup/layout.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::backup {
 namespace {

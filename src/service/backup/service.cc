@@ -9,6 +9,7 @@
 #include "core/catalogue/pause.h"
 #include "core/site/phase.h"
 #include "core/stream/readers.h"
+#include "core/stream/types.h"
 #include "core/trust/trust.h"
 #include "service/backup/maker.h"
 #include "service/backup/shipper.h"

@@ -4,6 +4,8 @@
 
 #include "base/backoff.h"
 #include "base/mutant.h"
+#include "core/backup/layout.h"
+#include "core/stream/types.h"
 #include "service/stream/system_keys.h"
 
 namespace asterias::backup {

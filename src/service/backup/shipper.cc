@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "core/backup/tracks.h"
 #include "core/restore/limits.def"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::backup {
 namespace {

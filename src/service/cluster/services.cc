@@ -1,6 +1,8 @@
 #include "service/cluster/services.h"
 
 #include "service/cluster/health/modes.h"
+#include "service/node/shard/node_shard.h"
+#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

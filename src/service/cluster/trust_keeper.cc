@@ -6,6 +6,7 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/limits.def"
 #include "service/cluster/membership/upgrade.h"
+#include "service/node/shard/options.h"
 #include "service/node/shard/status.h"
 
 namespace asterias::node {

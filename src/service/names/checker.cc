@@ -5,6 +5,7 @@
 #include "facet/names/requests.h"
 #include "facet/route/rules.h"
 #include "port/net.h"
+#include "port/sync.h"
 
 namespace asterias::names {
 namespace {

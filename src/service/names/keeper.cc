@@ -3,12 +3,15 @@
 #include "base/checksum/crc32c.h"
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "core/store/facet.h"
 #include "facet/names/requests.h"
 #include "facet/names/search.h"
 #include "facet/parse/use.h"
 #include "facet/sql/findings.h"
 #include "service/cluster/access.h"
 #include "service/router/router.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::names {
 namespace {

@@ -10,8 +10,11 @@
 #include "service/cluster/repair/renewal.h"
 #include "service/cluster/services.h"
 #include "service/names/keeper.h"
+#include "service/node/shard/journals.h"
 #include "service/site/driver.h"
 #include "service/stream/local_source.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

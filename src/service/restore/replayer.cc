@@ -3,6 +3,8 @@
 #include <map>
 #include <ranges>
 
+#include "core/backup/layout.h"
+#include "core/restore/choice.h"
 #include "core/restore/moment.h"
 #include "core/stream/rows.h"
 #include "core/trust/identity.h"

@@ -1,5 +1,7 @@
 #include "service/sharing/dht.h"
 
+#include "wire/json/writer.h"
+
 namespace asterias::sharing {
 namespace {
 

@@ -4,6 +4,8 @@
 
 #include "base/text.h"
 #include "port/co_try.h"
+#include "service/sharing/dht.h"
+#include "wire/members.h"
 
 namespace asterias::sharing {
 namespace {

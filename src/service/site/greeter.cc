@@ -1,7 +1,10 @@
 #include "service/site/greeter.h"
 
 #include "core/backup/progress.h"
+#include "core/site/roles.h"
+#include "core/trust/trust.h"
 #include "service/cluster/calls.h"
+#include "service/node/shard/status.h"
 #include "service/site/steps.h"
 #include "service/standby/claim.h"
 

@@ -2,6 +2,8 @@
 
 #include "core/catalogue/restore.h"
 #include "core/standby/group.h"
+#include "core/stream/types.h"
+#include "service/node/identity/keyspaces.h"
 #include "service/node/shard/node_shard.h"
 
 namespace asterias::standby {

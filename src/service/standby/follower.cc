@@ -1,7 +1,9 @@
 #include "service/standby/follower.h"
 
 #include "core/site/state.h"
+#include "core/standby/keyspaces.h"
 #include "core/stream/rows.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::standby {
 namespace {

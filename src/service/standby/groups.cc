@@ -2,6 +2,9 @@
 
 #include "core/catalogue/rings.h"
 #include "core/standby/group.h"
+#include "core/standby/keyspaces.h"
+#include "core/stream/types.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::standby {
 namespace {

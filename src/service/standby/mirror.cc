@@ -2,6 +2,7 @@
 
 #include "base/backoff.h"
 #include "core/standby/keyspaces.h"
+#include "core/stream/types.h"
 #include "service/standby/follower.h"
 #include "service/standby/groups.h"
 #include "service/stream/system_keys.h"

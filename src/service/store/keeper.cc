@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/backoff.h"
+#include "core/trust/trust.h"
 #include "service/node/shard/options.h"
 #include "service/store/limits.def"
 

@@ -6,6 +6,7 @@
 #include "core/stream/rows.h"
 #include "service/cluster/home_shard.h"
 #include "service/node/shard/link_calls.h"
+#include "service/replica/apply/state.h"
 #include "service/stream/limits.def"
 
 namespace asterias::stream {

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "core/store/calls.h"
+#include "core/store/evaluation.h"
 #include "facet/script/call.h"
 
 namespace asterias::txn {

@@ -1,5 +1,6 @@
 #include "service/transaction/script_attempt.h"
 
+#include "core/transaction/participant.h"
 #include "facet/script/call.h"
 #include "facet/script/limits.def"
 #include "wire/errors/kinds.h"

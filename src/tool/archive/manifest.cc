@@ -4,6 +4,8 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::archive {
 namespace {

@@ -11,6 +11,8 @@
 #include "base/check.h"
 #include "base/checksum/crc32c.h"
 #include "client/console/secret.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::archive {
 namespace {

@@ -3,6 +3,8 @@
 #include <random>
 #include <thread>
 
+#include "core/catalogue/restore.h"
+
 namespace asterias::app {
 namespace {
 using Clock = std::chrono::steady_clock;

@@ -10,6 +10,7 @@
 #include "client/console/version.h"
 #include "client/http_exchange.h"
 #include "client/login.h"
+#include "proto/http/url.h"
 #include "tool/transfer/stop_signal.h"
 #include "tool/transfer/transfer_link.h"
 #include "tool/transfer/transfer_report.h"

@@ -8,7 +8,11 @@
 
 #include "client/console/manual.h"
 #include "edge/dashboard/files.h"
+#include "edge/http/route.h"
 #include "edge/shared/http_client.h"
+#include "port/net.h"
+#include "port/shard.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 

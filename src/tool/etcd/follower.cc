@@ -6,6 +6,7 @@
 
 #include "client/console/text.h"
 #include "proto/etcd/field.h"
+#include "tool/etcd/port.h"
 #include "tool/transfer/stop_signal.h"
 
 namespace asterias::app::from_etcd {

@@ -8,6 +8,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/login.h"
+#include "proto/http/url.h"
 #include "tool/etcd/follower.h"
 #include "tool/etcd/port.h"
 #include "tool/transfer/stop_signal.h"

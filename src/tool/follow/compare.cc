@@ -11,10 +11,13 @@
 #include "facet/hash/hash.h"
 #include "facet/hyperloglog/sketch.h"
 #include "facet/json/parse.h"
+#include "tool/follow/source.h"
 #include "tool/follow/target.h"
 #include "tool/rdb/import.h"
 #include "tool/rdb/transfer_fetch.h"
+#include "tool/transfer/transfer_report.h"
 #include "wire/errors/kinds.h"
+#include "wire/writer.h"
 
 namespace asterias::app::follow {
 namespace {

@@ -3,6 +3,7 @@
 #include "client/console/text.h"
 #include "facet/hash/hash.h"
 #include "tool/rdb/import.h"
+#include "tool/transfer/transfer_report.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::app::follow {

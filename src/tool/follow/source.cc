@@ -8,6 +8,8 @@
 #include "client/endpoints.h"
 #include "client/login.h"
 #include "client/reply_map.h"
+#include "core/store/slot.h"
+#include "proto/http/url.h"
 #include "proto/psync/replication.h"
 #include "tool/rdb/import.h"
 #include "tool/transfer/transfer_link.h"

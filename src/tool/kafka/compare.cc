@@ -6,6 +6,7 @@
 #include "client/console/text.h"
 #include "facet/topic_commands/limits.def"
 #include "tool/kafka/limits.def"
+#include "tool/kafka/target.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app::from_kafka {

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "client/console/text.h"
 #include "facet/topic_commands/limits.def"
+#include "tool/kafka/target.h"
 #include "tool/transfer/stop_signal.h"
 
 namespace asterias::app::from_kafka {

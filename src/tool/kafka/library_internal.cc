@@ -2,6 +2,8 @@
 
 #include <dlfcn.h>
 
+#include "base/check.h"
+
 namespace asterias::app::from_kafka {
 namespace {
 

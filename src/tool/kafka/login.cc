@@ -6,6 +6,7 @@
 #include <ranges>
 
 #include "client/console/secret.h"
+#include "proto/http/url.h"
 
 namespace asterias::app::from_kafka {
 namespace {

@@ -10,6 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/big_endian.h"
+#include "base/check.h"
 #include "client/console/text.h"
 #include "runtime/epoll/password.h"
 #include "wire/big_endian_reader.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/console/text.h"
+#include "proto/amqp/table.h"
 #include "tool/rabbitmq/limits.def"
 
 namespace asterias::app::from_rabbitmq {

@@ -9,6 +9,7 @@
 #include "tool/rabbitmq/limits.def"
 #include "tool/transfer/stop_signal.h"
 #include "wire/errors/kinds.h"
+#include "wire/members.h"
 
 namespace asterias::app::from_rabbitmq {
 namespace {

@@ -11,6 +11,7 @@
 #include "facet/definitions/export.h"
 #include "facet/queue/api.h"
 #include "facet/queue/names.h"
+#include "proto/http/url.h"
 #include "wire/json/json.h"
 
 namespace asterias::app::from_rabbitmq {

@@ -7,7 +7,10 @@
 #include "core/collection/members.h"
 #include "facet/stream/ids.h"
 #include "tool/rdb/limits.def"
+#include "tool/transfer/transfer_link.h"
 #include "wire/errors/kinds.h"
+#include "wire/rdb/format.h"
+#include "wire/writer.h"
 
 namespace asterias::app {
 namespace {

@@ -10,6 +10,7 @@
 #include "runtime/epoll/password.h"
 #include "tool/backup/identity.h"
 #include "wire/admin/security.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 namespace {

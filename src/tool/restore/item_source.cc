@@ -2,6 +2,7 @@
 #include "tool/restore/item_source.h"
 
 #include "client/console/text.h"
+#include "tool/backup/backup_directory.h"
 
 namespace asterias::app {
 namespace {

@@ -22,6 +22,7 @@
 #include "core/dial/words.h"
 #include "core/restore/moment.h"
 #include "facet/secrets/secrets.h"
+#include "port/engine.h"
 #include "service/restore/items.h"
 #include "tool/backup/identity.h"
 #include "tool/sql/words.h"

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "client/console/text.h"
+#include "core/catalogue/catalogue.h"
 #include "core/catalogue/units.h"
 
 namespace asterias::app::loading {

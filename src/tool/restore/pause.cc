@@ -8,8 +8,10 @@
 
 #include "client/console/version.h"
 #include "core/catalogue/units.h"
+#include "tool/backup/backup_cluster.h"
 #include "tool/restore/restore.h"
 #include "tool/sql/revive.h"
+#include "wire/json/writer.h"
 
 namespace asterias::app {
 namespace {

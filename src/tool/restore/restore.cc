@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "client/console/text.h"
+#include "core/catalogue/catalogue.h"
 #include "core/store/fence.h"
 #include "core/store/request_result.h"
 #include "facet/consumer/going_back.h"

@@ -10,6 +10,7 @@
 #include "client/endpoints.h"
 #include "facet/names/api.h"
 #include "runtime/epoll/tls/certificates.h"
+#include "wire/admin/status.h"
 
 namespace asterias::sql {
 namespace {

@@ -8,6 +8,7 @@
 #include <openssl/sha.h>
 #include <regex.h>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "facet/names/path.h"
 #include "facet/sql/servers.h"

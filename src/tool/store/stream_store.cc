@@ -11,6 +11,8 @@
 #include "base/text.h"
 #include "tool/store/rclone.h"
 #include "tool/store/threaded_store.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::app {
 namespace {

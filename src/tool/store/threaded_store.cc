@@ -6,6 +6,8 @@
 
 #include "port/co_try.h"
 #include "tool/store/rclone.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::app {
 namespace {

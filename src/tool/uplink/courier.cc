@@ -10,7 +10,9 @@
 #include "facet/topic_commands/requests.h"
 #include "port/co_try.h"
 #include "service/agent/calls.h"
+#include "tool/uplink/uplink.h"
 #include "wire/errors/kinds.h"
+#include "wire/members.h"
 
 namespace asterias::agent {
 namespace {

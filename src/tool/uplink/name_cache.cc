@@ -3,6 +3,7 @@
 #include "facet/names/api.h"
 #include "port/co_try.h"
 #include "port/disk.h"
+#include "wire/members.h"
 
 namespace asterias::agent {
 namespace {

@@ -4,7 +4,9 @@
 
 #include "app/config/contradictions.h"
 #include "proto/http/request.h"
+#include "runtime/epoll/system.h"
 #include "runtime/epoll/tls/join_token.h"
+#include "runtime/epoll/tls/tls.h"
 #include "service/cluster/health/findings.h"
 
 namespace asterias::app {

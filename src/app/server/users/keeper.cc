@@ -5,6 +5,9 @@
 #include "base/text.h"
 #include "core/site/phase.h"
 #include "facet/rights/check.h"
+#include "facet/rights/permissions.h"
+#include "service/node/identity/keyspaces.h"
+#include "service/node/shard/node_shard.h"
 
 namespace asterias::app {
 namespace {

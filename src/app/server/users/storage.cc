@@ -16,6 +16,8 @@
 #include "runtime/epoll/password.h"
 #include "service/cluster/calls.h"
 #include "wire/errors/kinds.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::app {
 namespace {

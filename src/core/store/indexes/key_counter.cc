@@ -6,6 +6,8 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::kv {
 namespace {

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "edge/kafka/cluster/listing.h"
 #include "edge/kafka/coordinator/asking.h"
+#include "edge/kafka/exchange.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "facet/consumer/epochs/calls.h"

@@ -1,5 +1,6 @@
 #include "edge/kafka/coordinator/asking.h"
 
+#include "core/store/evaluation.h"
 #include "edge/kafka/cluster/listing.h"
 
 namespace asterias::edge_kafka {

@@ -5,6 +5,7 @@
 #include "edge/kafka/handlers.h"
 #include "facet/consumer/epochs/calls.h"
 #include "facet/consumer/epochs/embedded.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
 namespace {

@@ -1,6 +1,7 @@
 #include "edge/kafka/coordinator/offsets_topic.h"
 
 #include "facet/consumer/change_log.h"
+#include "facet/topic/calls.h"
 
 namespace asterias::edge_kafka {
 namespace {

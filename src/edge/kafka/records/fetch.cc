@@ -7,6 +7,7 @@
 #include "edge/kafka/limits.def"
 #include "edge/kafka/records/formats.h"
 #include "edge/kafka/records/slots.h"
+#include "facet/topic/settings.h"
 
 namespace asterias::edge_kafka {
 namespace {

@@ -7,6 +7,7 @@
 #include "edge/kafka/records/fetch.h"
 #include "edge/kafka/rights/users.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/users/account.h"
 
 namespace asterias::edge_kafka {
 

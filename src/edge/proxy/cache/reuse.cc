@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/proxy/limits.def"
+#include "proto/http/server.h"
 
 namespace asterias::edge_proxy {
 namespace {

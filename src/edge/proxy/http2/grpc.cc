@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proto/grpc/framing.h"
+#include "proto/http/server.h"
 
 namespace asterias::edge_proxy {
 namespace {

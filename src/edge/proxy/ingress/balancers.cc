@@ -1,5 +1,7 @@
 #include "edge/proxy/ingress/balancers.h"
 
+#include "proto/http/message.h"
+
 namespace asterias::edge_proxy {
 namespace {
 

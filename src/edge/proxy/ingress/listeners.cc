@@ -7,6 +7,7 @@
 #include "edge/proxy/options.h"
 #include "facet/names/address.h"
 #include "facet/names/path.h"
+#include "proto/http/request.h"
 
 namespace asterias::edge_proxy {
 namespace {

@@ -1,6 +1,7 @@
 #include "edge/queue/groups/streams.h"
 
 #include "core/store/well_formed.h"
+#include "edge/shared/gateway.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_queue {

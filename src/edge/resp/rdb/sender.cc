@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "core/store/items.h"
 #include "edge/resp/client.h"
+#include "edge/resp/context.h"
 #include "edge/resp/limits.def"
 #include "edge/shared/commands/admin.h"
 #include "proto/resp/errors.h"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "edge/s3/call.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/browser/cors.h"
 

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/ascii.h"
+#include "base/result.h"
 #include "edge/s3/limits.def"
 #include "proto/s3/dates.h"
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/s3/lifecycle/document.h"
+#include "proto/http/url.h"
 
 namespace asterias::edge_s3 {
 namespace {

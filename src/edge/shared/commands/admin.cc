@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/glob.h"
 #include "edge/shared/cluster/cluster_command.h"
 #include "edge/shared/cluster/wait_command.h"
 #include "edge/shared/commands/client_search.h"

@@ -1,6 +1,7 @@
 #include "edge/shared/commands/backup.h"
 
 #include "core/store/items.h"
+#include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge {

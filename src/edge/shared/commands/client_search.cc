@@ -6,6 +6,7 @@
 
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/waiting.h"
+#include "edge/shared/context.h"
 #include "edge/shared/gateway.h"
 #include "proto/resp/errors.h"
 

@@ -1,6 +1,7 @@
 #include "edge/shared/commands/messages.h"
 
 #include "base/databases.h"
+#include "base/glob.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/limits.def"

@@ -1,9 +1,11 @@
 #include "edge/shared/feed/readers.h"
 
 #include "base/hash.h"
+#include "core/store/evaluation.h"
 #include "edge/shared/api.h"
 #include "edge/shared/gateway.h"
 #include "wire/errors/kinds.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge {
 namespace {

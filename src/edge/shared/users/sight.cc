@@ -4,6 +4,8 @@
 #include <ranges>
 
 #include "base/text.h"
+#include "proto/resp/command_table.h"
+#include "wire/json/writer.h"
 
 namespace asterias::edge {
 namespace {

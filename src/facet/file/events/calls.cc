@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/ascii.h"
+#include "base/big_endian.h"
 #include "base/text.h"
 #include "proto/http/url.h"
 #include "wire/json/writer.h"

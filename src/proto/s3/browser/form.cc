@@ -6,6 +6,8 @@
 
 #include "base/ascii.h"
 #include "base/result.h"
+#include "proto/http/request.h"
+#include "proto/http/url.h"
 #include "proto/s3/dates.h"
 #include "proto/s3/signature.h"
 #include "proto/s3/versions.h"

@@ -5,6 +5,7 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/health/findings.h"
 #include "service/cluster/home_shard.h"
+#include "service/node/identity/keyspaces.h"
 #include "service/replica/cleanup/evictor.h"
 
 namespace asterias::node {

@@ -5,6 +5,8 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/health/findings.h"
 #include "service/node/shard/node_shard.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

@@ -7,6 +7,7 @@
 #include "service/ap/coordinator.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
+#include "wire/members.h"
 
 namespace asterias::node {
 namespace {

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "service/cluster/calls.h"
 #include "service/node/shard/node_shard.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::node {
 namespace {

@@ -1,6 +1,7 @@
 #include "service/cluster/keyspaces/gossip.h"
 
 #include "service/cluster/calls.h"
+#include "service/node/identity/keyspaces.h"
 #include "service/node/shard/node_shard.h"
 
 namespace asterias::node {

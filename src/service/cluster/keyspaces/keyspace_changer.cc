@@ -11,6 +11,8 @@
 #include "core/site/phase.h"
 #include "core/store/fence.h"
 #include "service/cluster/health/modes.h"
+#include "service/cluster/membership/copies.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::node {
 namespace {

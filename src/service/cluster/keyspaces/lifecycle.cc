@@ -2,6 +2,8 @@
 
 #include "base/mutant.h"
 #include "core/catalogue/rings.h"
+#include "core/transaction/step.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::node {
 namespace {

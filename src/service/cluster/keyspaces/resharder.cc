@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "core/catalogue/nodes.h"
 #include "core/site/phase.h"
 #include "service/cluster/calls.h"
 

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "core/transaction/ledger.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::node {
 namespace {

@@ -4,6 +4,8 @@
 
 #include "service/cluster/calls.h"
 #include "service/node/shard/node_shard.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

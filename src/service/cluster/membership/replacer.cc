@@ -2,8 +2,11 @@
 
 #include <algorithm>
 
+#include "port/sync.h"
 #include "service/cluster/calls.h"
 #include "service/node/shard/node_shard.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

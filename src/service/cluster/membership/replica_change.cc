@@ -2,7 +2,10 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "service/cluster/home_shard.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

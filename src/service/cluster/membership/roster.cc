@@ -7,6 +7,7 @@
 #include "service/cluster/balancer/balancer.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/repair/ledger.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::node {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "base/time.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/rings.h"
 #include "service/cluster/calls.h"

@@ -3,6 +3,10 @@
 #include <algorithm>
 
 #include "service/cluster/calls.h"
+#include "service/cluster/repair/ledger.h"
+#include "service/cluster/repair/verdict.h"
+#include "service/node/identity/join.h"
+#include "service/node/identity/known_starts.h"
 
 namespace asterias::node {
 namespace {

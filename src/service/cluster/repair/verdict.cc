@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::node {
 namespace {

@@ -1,5 +1,6 @@
 #include "service/node/shard/client_traffic.h"
 
+#include "core/store/facet.h"
 #include "service/node/shard/node_shard.h"
 
 namespace asterias::node {

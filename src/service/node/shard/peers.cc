@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/recovery/record.h"
+#include "core/store/facet.h"
 #include "service/node/identity/store.h"
 #include "service/node/shard/node_shard.h"
 

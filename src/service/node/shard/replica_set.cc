@@ -3,8 +3,11 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/store/facet.h"
+#include "port/sync.h"
 #include "service/node/shard/limits.def"
 #include "service/node/shard/node_shard.h"
+#include "service/replica/apply/state.h"
 
 namespace asterias::node {
 namespace {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/store/indexes/deadlines.h"
+#include "port/sync.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {

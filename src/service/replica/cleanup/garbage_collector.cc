@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "port/sync.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {

@@ -1,6 +1,7 @@
 #include "service/replica/cleanup/leases.h"
 
 #include "base/mutant.h"
+#include "service/execute/execute.h"
 
 namespace asterias::replica {
 namespace {

@@ -2,7 +2,10 @@
 
 #include <utility>
 
+#include "base/check.h"
 #include "core/store/request_result.h"
+#include "service/replica/apply/state.h"
+#include "service/replica/driver/group.h"
 
 namespace asterias::replica {
 namespace {

@@ -1,5 +1,7 @@
 #include "service/replica/feed/applied_history.h"
 
+#include "base/check.h"
+
 namespace asterias::replica {
 
 port::Task<Result<void>> AppliedHistory::load(port::Engine& engine, port::Shard& shard,

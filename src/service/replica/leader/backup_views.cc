@@ -1,5 +1,7 @@
 #include "service/replica/leader/backup_views.h"
 
+#include "base/check.h"
+#include "core/store/items.h"
 #include "facet/rdb/slice.h"
 #include "service/replica/limits.def"
 

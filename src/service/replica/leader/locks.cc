@@ -6,6 +6,7 @@
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
+#include "service/execute/execute.h"
 #include "service/replica/limits.def"
 
 namespace asterias::replica {

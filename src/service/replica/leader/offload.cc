@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/check.h"
 #include "core/catalogue/restore.h"
 #include "core/standby/group.h"
 #include "core/store/well_formed.h"

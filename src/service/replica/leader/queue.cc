@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "facet/script/call.h"
+#include "service/execute/execute.h"
 #include "service/execute/progress_timeout.h"
 #include "service/replica/leader/offload.h"
 

@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "core/catalogue/results.h"
+#include "core/store/command.h"
 #include "core/store/fence.h"
 #include "core/store/indexes/deadlines.h"
 #include "core/store/well_formed.h"
+#include "core/transaction/step.h"
 #include "service/execute/fingerprint.h"
 #include "service/replica/limits.def"
 

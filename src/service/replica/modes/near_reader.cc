@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "facet/all/evaluate.h"
+#include "service/replica/driver/group.h"
 #include "service/replica/leader/offload.h"
 
 namespace asterias::replica {
