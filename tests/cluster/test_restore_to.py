@@ -140,3 +140,15 @@ def test_verify_names_a_damaged_file(history, tmp_path):
     chunk.write_bytes(chunk.read_bytes()[:-1])
     (problem,) = done("backup", "verify", store, code=CHECK_FAILED)["problems"]
     assert chunk.name in problem
+
+
+def test_verify_names_a_damaged_last_segment(history, tmp_path):
+    store = shutil.copytree(history[0], tmp_path / "copy")
+    last = max(path for path in store.glob("stream/*/segments/*/*") if path.suffix != ".partial")
+    whole = last.read_bytes()
+    for content in whole[:-1], whole[:-1] + bytes([whole[-1] ^ 1]):
+        last.write_bytes(content)
+        (problem,) = done("backup", "verify", store, code=CHECK_FAILED)["problems"]
+        assert last.name in problem and "you can delete" in problem
+    last.unlink()
+    assert done("backup", "verify", store)["problems"] == []

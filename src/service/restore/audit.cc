@@ -8,6 +8,11 @@
 namespace asterias::restore {
 namespace {
 
+constexpr const char* kAboutLastSegments =
+    ". This is one of the last segments, so an interrupted upload may be the cause. Earlier "
+    "moments do not need the file. If no cluster writes this timeline any more, you can delete "
+    "the file";
+
 // Notes a lost file, and returns any other error.
 Result<> note_problem(const Error& error, std::vector<std::string>& problems) {
     if (!is_loss(error)) return std::unexpected(error);
@@ -51,6 +56,7 @@ port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History
     }
     // By the last number of each loss. A later shipper writes an unfinished number again.
     std::map<uint64_t, std::string> losses;
+    std::set<uint64_t> damaged;  // the numbers of the files that exist, but cannot be decoded
     Mixture mixture(history);
     Result<> unmixed;
     uint64_t stored_through = 0, sound = first_segment - 1, listed = sound;
@@ -67,13 +73,20 @@ port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History
             stored_through = std::max(stored_through, segment->stored_through);
         } else if (!is_loss(segment.error())) {
             co_return std::unexpected(segment.error());
+        } else if (segment.error().code == Errc::Corrupt) {
+            losses[name->number] = segment.error().context;
+            damaged.insert(name->number);
         } else if (sound != name->number) {
             losses[name->number] = segment.error().context;
         }
         progress(++done, all);
     }
-    for (auto& [number, text] : losses)
-        if (number <= stored_through) problems.push_back(std::move(text));
+    for (auto& [number, text] : losses) {
+        if (number <= stored_through)
+            problems.push_back(std::move(text));
+        else if (damaged.contains(number))
+            problems.push_back(text + kAboutLastSegments);
+    }
     if (!unmixed) problems.push_back(unmixed.error().context);
     co_return problems;
 }

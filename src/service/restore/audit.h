@@ -7,8 +7,9 @@
 namespace asterias::restore {
 
 // Returns a sentence for each file that is lost or damaged, and one if two histories are mixed.
-// What a sudden end has left unfinished is no problem. The caller awaits the task, so the
-// references outlive it.
+// A sudden end may leave holes among the last segments, which are no problem. A torn segment looks
+// like a damaged one, so it is reported unless a later shipper has written its number again.
+// The caller awaits the task, so the references outlive it.
 // Errors: those of the reader.
 port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History& history,
                                                    ReplayProgress progress);

@@ -235,6 +235,8 @@ TEST_F(Replaying, ASuddenEndLeavesTheMomentBeforeTheUnfinishedUpload) {
     store_.files[torn] = store_.files[torn].slice(0, 9);
     EXPECT_EQ(restore().value().notes.size(), 1u);
     EXPECT_EQ(value_of(), "5");
+    EXPECT_EQ(problems().size(), 1u) << "the file may have been whole once";
+    store_.files.erase(torn);
     EXPECT_TRUE(problems().empty());
 }
 
