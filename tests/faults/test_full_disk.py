@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import pytest
-from _cli import REFUSED, asterias, finished, line_of
+from _cli import FAILED, REFUSED, asterias, finished, line_of
 from _clock import WallClock
 from _cluster import Cluster, run
 from _http import Http
@@ -139,6 +139,8 @@ def test_a_full_disk_keeps_no_user_right_or_password_alive(small):
     small.volume.fill(LEFT)
     poll(lambda: not small.has_room(), PATIENCE, "a full disk")
     assert not small.accepts("ACL", "SETUSER", "new", "on")
+    refusal = asterias(small.node, "keyspace", "create", "cart", code=FAILED)
+    assert "nothing was done" in refusal and "unknown" not in refusal
     assert small.call("ACL", "DELUSER", "u0") == 1
     assert small.call("ACL", "SETUSER", "u1", "-@write") == "OK"
     assert small.call("ACL", "SETUSER", "u2", "resetpass", ">new") == "OK"

@@ -278,6 +278,7 @@ port::Task<Result<ClusterAccess::Recorded>> ClusterAccess::read_record() {
     co_return recorded;
 }
 
+// Only the error Unavailable proves that nothing was stored.
 port::Task<Result<bool>> ClusterAccess::store_record(int64_t version, catalogue::Catalogue next) {
     kv::Command set = on_record(kv::Op::Set);
     set.values.push_back(catalogue::encode(next));
@@ -288,7 +289,7 @@ port::Task<Result<bool>> ClusterAccess::store_record(int64_t version, catalogue:
     if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
     if (outcome->reply.kind == kv::Reply::Kind::Array) co_return true;
     if (outcome->reply.kind == kv::Reply::Kind::Nil) co_return false;
-    co_return fail(Errc::Unavailable,
+    co_return fail(errors::is_passing(outcome->reply) ? Errc::Unavailable : Errc::Timeout,
                    "the catalogue cannot be changed: " + outcome->reply.text.str());
 }
 
@@ -306,6 +307,8 @@ port::Task<Result<catalogue::Catalogue>> ClusterAccess::change_catalogue(Change 
         const auto next = change(recorded->catalogue);
         if (!next || next->generation == recorded->catalogue.generation) co_return next;
         const auto stored = co_await store_record(recorded->version, *next);
+        if (!stored && stored.error().code == Errc::Unavailable)
+            co_return std::unexpected(stored.error());
         if (!stored)
             co_return fail(Errc::Unavailable,
                            "it is unknown whether the request was accepted. The list of keyspaces, "
