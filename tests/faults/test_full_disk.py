@@ -9,6 +9,7 @@ import pytest
 from _cli import FAILED, REFUSED, asterias, finished, line_of
 from _clock import WallClock
 from _cluster import Cluster, run
+from _consul import Consul
 from _http import Http
 from _locks import fields, surely
 from _programs import JOBS, job, needs_sandbox, show
@@ -32,8 +33,8 @@ def value(at):
 class SmallNode:
     """A cluster of one on a small volume, and the keys that it must have."""
 
-    def __init__(self, start_cluster, *options, prefix=()):
-        self.cluster = Cluster(1, options=options)
+    def __init__(self, start_cluster, *options, prefix=(), **doors):
+        self.cluster = Cluster(1, options=options, **doors)
         self.cluster.nodes[0].prefix = list(prefix)
         (self.volume,) = put_on_volumes(self.cluster, VOLUME_MIB)
         (self.node,) = start_cluster(self.cluster).nodes
@@ -155,6 +156,22 @@ def test_a_full_disk_keeps_no_user_right_or_password_alive(small):
     changes = (("ACL", "SETUSER", "u1", "resetkeys", f"~{n}", *keys) for n in range(60))
     assert not all(small.accepts(*change) for change in changes)
     assert small.accepts("DEL", "probe")
+
+
+def test_a_full_disk_refuses_new_services_of_consul_and_keeps_the_others_current(start_cluster):
+    small = SmallNode(start_cluster, consul=True)
+    consul = Consul(small.node.consul)
+    consul.register("web", Check={"TTL": f"{LIFE_SECONDS}s"})
+    small.volume.fill(LEFT)
+    poll(lambda: not small.has_room(), PATIENCE, "a full disk")
+    poll(lambda: not small.accepts("SERVICE.LINK", "www", "web"), PATIENCE, "a refusal by @names")
+    refusal = consul.ask("PUT", "agent/service/register", {"Name": "new"})
+    assert refusal.status == 500 and b"disk of the leader is full" in refusal.body
+    consul.put("agent/check/pass/service:web")
+    assert consul.statuses("web") == ["passing"]
+    consul.put("agent/maintenance?enable=true")
+    consul.put("agent/service/deregister/web")
+    assert consul.ids("web") == consul.ids("new") == []
 
 
 def test_a_restore_that_has_stopped_at_a_full_disk_can_be_cancelled(small):

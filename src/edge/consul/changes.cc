@@ -187,6 +187,7 @@ Job<Response> change(Visit& visit, Plan plan) {
         const kv::Reply reply = co_await carry_out(visit, edit);
         const bool has_failed = reply.kind == kv::Reply::Kind::Error;
         if (!has_failed && reply.integer == 1) co_return Response{.took_effect = true};
+        if (errors::is(reply, errors::DiskFull)) co_return failure_of(reply.text.view());
         const bool is_late = visit.gateway.now() >= deadline || visit.shared.is_closing;
         if (has_failed &&
             (is_late || !(errors::is_passing(reply) || errors::is(reply, errors::Unknown))))

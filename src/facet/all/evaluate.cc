@@ -15,6 +15,7 @@
 #include "facet/ap/request_batch.h"
 #include "facet/file/growth.h"
 #include "facet/keys/operations.h"
+#include "facet/names/edits.h"
 #include "facet/script/call.h"
 #include "facet/script/host.h"
 #include "facet/string/operations.h"
@@ -549,7 +550,9 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
     Reply reply = handle(run);
     run.finish(reply);
     Evaluation evaluation{std::move(reply), {}, work_of(allowance), allowance.expired};
-    if (command.op == Op::Call) evaluation.grows = file::takes_space(command, evaluation.reply);
+    if (command.op == Op::Call)
+        evaluation.grows =
+            file::takes_space(command, evaluation.reply) || names::adds_instance(command);
     add_notices(run, evaluation.notices);
     elements.move_to(run.writes);
     evaluation.writes.swap(run.writes);

@@ -148,6 +148,16 @@ kv::Reply edit_instance(Store& store, std::span<const Bytes> words) {
     return kv::Reply::number(1);
 }
 
+bool adds_instance(const kv::Command& command) {
+    if (command.number != std::to_underlying(Call::Edit) || command.values.size() < 3 ||
+        command.values[1].view() != "0")
+        return false;
+    const auto entry = decode_entry(command.values[2]);
+    const Instance* one = entry ? std::get_if<Instance>(&*entry) : nullptr;
+    // An agent needs the record of its node to begin a maintenance.
+    return one && one->profile && !(one->profile->is_node() && one->profile->is_of_agent);
+}
+
 void remove_instance(Store& store, const Instance& one) {
     change_timers(store, &one, nullptr);
     store.remove(one);

@@ -18,6 +18,9 @@ kv::Command edit_command(const Instance* old, const Instance* next,
 std::string ttl_timer_of(const Instance& one, std::string_view check);
 
 kv::Reply edit_instance(Store& store, std::span<const Bytes> words);
+// Whether a call of any facet is an edit that adds an instance, which a full disk refuses. The flag
+// kDenyOom would also refuse removals and the results of checks.
+bool adds_instance(const kv::Command& command);
 // Removes any instance, with its timers, and with what it has told the instances of its node.
 void remove_instance(Store& store, const Instance& one);
 // Returns false if this is not the timer of a check that exists.
