@@ -19,7 +19,7 @@ from typing import Any
 import psycopg2
 from psycopg2 import extensions
 
-from . import schema, settings, survey
+from . import constraints, schema, settings, survey
 from . import source as sources
 from .destination import OWN, STATE, SUBSCRIPTION, Destination
 from .home import Refusal, tool_of
@@ -215,6 +215,8 @@ class Import(Destination):
         )
         wanted = settings.Settings(source, roles, self.place, self.memo.values)
         wanted.copy()
+        own = wanted.wanted[""] | wanted.wanted.get(self.database, {})
+        constraints.lend_path(self.target, own.get("search_path", '"$user", public'), roles.chosen)
         self.memo.values = wanted.wanted
         self.save_memo()
 
@@ -434,6 +436,7 @@ class Import(Destination):
                 "the source keeps its WAL until its slot is dropped. Unless another server follows "
                 f"it, run there: select pg_drop_replication_slot('{name}'); drop publication {name}"
             )
+        constraints.take_path_back(target)
         if exists:
             target.run(f"alter subscription {SUBSCRIPTION} set (slot_name = none)")
             target.run(f"drop subscription {SUBSCRIPTION}")

@@ -4,6 +4,7 @@ import hashlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from .constraints import without_lent_path
 from .postgres import Session
 from .source import IS_COPIED, NAME, RELATIONS, column
 
@@ -158,7 +159,8 @@ def described(session: Session, kinds: dict[str, Kind]) -> Iterator[tuple[str, s
 
 
 def read(session: Session) -> Schema:
-    return dict([*described(session, COMPARED), *session.run_plain(COLUMNS)])
+    found = [*described(session, COMPARED), *session.run_plain(COLUMNS)]
+    return {name: without_lent_path(definition) for name, definition in found}
 
 
 def left_out(source: Session) -> list[str]:

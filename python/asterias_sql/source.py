@@ -164,7 +164,8 @@ class Source(Session):
     def broken_checks(self) -> Iterator[str]:
         """A constraint that is `not valid` spares the old rows, but would refuse their copies."""
         for table, name, condition in self.run_plain(UNVALIDATED):
-            with contextlib.suppress(psycopg2.errors.InsufficientPrivilege):  # see FORBIDDEN
+            # A privilege may be missing (see FORBIDDEN), or a function may need a search path.
+            with contextlib.suppress(psycopg2.ProgrammingError):
                 if self.run_plain(f"select from only {table} where not ({condition}) limit 1"):
                     yield (
                         f"rows of {table} break its constraint {name}, so they cannot be copied. "

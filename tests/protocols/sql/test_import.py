@@ -177,6 +177,27 @@ def test_rows_arrive_that_replication_cannot_carry(move):
     assert ask(move.new, "select tgenabled from pg_trigger") == ["A"]
 
 
+def test_the_function_of_a_check_may_rely_on_the_search_path(move):
+    ask(
+        move.old,
+        f"""create schema "Lib"; alter database {move.name} set search_path = public, "Lib";
+        set search_path = public, "Lib";
+        create function "Lib".lowest() returns int language sql as 'select 1';
+        create function fits(n int) returns bool language sql as 'select n >= lowest()';
+        create function counts(n int) returns bool language plpgsql as 'begin return fits(n); end';
+        create domain amount int check (counts(value));
+        create table orders (id int primary key check (fits(id))); create table late (n amount);
+        insert into orders values (1); insert into late values (3);
+        alter table late add check (fits(n)) not valid""",
+    )
+    move.run(source=move.old)
+    ask(move.old, "insert into orders values (2)")
+    assert "a part of the schema" not in move.run("finish", compares=True)["text"]
+    assert ask(move.new, "table orders union all table late", user=move.name) == [1, 2, 3]
+    settings = "select proconfig from pg_proc where proname in ('fits', 'counts')"
+    assert ask(move.new, settings) == [None, None]
+
+
 def test_a_table_without_a_key_loses_the_row_that_the_source_has_deleted(move):
     """The subscriber deletes the first row that counts as equal."""
     pairs = {"citext": ("Ann", "ann"), "numeric": ("1.0", "1.00"), "interval": ("1 mon", "30 days")}
