@@ -140,8 +140,6 @@ def test_a_full_disk_keeps_no_user_right_or_password_alive(small):
     small.volume.fill(LEFT)
     poll(lambda: not small.has_room(), PATIENCE, "a full disk")
     assert not small.accepts("ACL", "SETUSER", "new", "on")
-    refusal = asterias(small.node, "keyspace", "create", "cart", code=FAILED)
-    assert "nothing was done" in refusal and "unknown" not in refusal
     assert small.call("ACL", "DELUSER", "u0") == 1
     assert small.call("ACL", "SETUSER", "u1", "-@write") == "OK"
     assert small.call("ACL", "SETUSER", "u2", "resetpass", ">new") == "OK"
@@ -156,6 +154,13 @@ def test_a_full_disk_keeps_no_user_right_or_password_alive(small):
     changes = (("ACL", "SETUSER", "u1", "resetkeys", f"~{n}", *keys) for n in range(60))
     assert not all(small.accepts(*change) for change in changes)
     assert small.accepts("DEL", "probe")
+
+
+def test_a_refused_change_of_the_catalogue_is_not_called_unknown(small):
+    small.volume.fill(LEFT)
+    poll(lambda: not small.has_room(), PATIENCE, "a full disk")
+    refusal = asterias(small.node, "keyspace", "create", "cart", code=FAILED)
+    assert "nothing was done" in refusal and "unknown" not in refusal
 
 
 def test_a_full_disk_refuses_new_services_of_consul_and_keeps_the_others_current(start_cluster):
