@@ -284,6 +284,14 @@ def patient(receiver):
     if not receiver.snapshots:
         receiver.begin_snapshot()
         receiver.check()
+    # A compaction that the kill interrupts would meet the damage at the next start, too early.
+    listings = collections.deque(maxlen=50)
+
+    def is_settled():
+        listings.append(set(pathlib.Path(receiver.node.data, "engine").glob("*.sst")))
+        return listings.count(listings[0]) == listings.maxlen and all(map(is_table, listings[0]))
+
+    poll(is_settled, PATIENCE, "the end of the compactions", FileNotFoundError)
     return Patient(receiver.cluster, CONTENT)
 
 
