@@ -59,11 +59,15 @@ def in_browser(only, **places):
 
 def test_every_link_of_the_site_leads_to_a_file_and_an_anchor(site):
     anchors = {file: anchors_of(file) for file in site.rglob("*.html")}
-    broken = set()
+    broken, seen = set(), set()
     for file in anchors:
         for tag, url in re.findall(r'<(\w+) [^>]*?(?:href|src)="([^"]*)"', file.read_text()):
             if tag == "a" and re.match("https?://", url):
                 continue  # only a click loads it
+            # All pages of a folder repeat the links of the navigation.
+            if (link := (file if url.startswith("#") else file.parent, url)) in seen:
+                continue
+            seen.add(link)
             name, _, anchor = urllib.parse.unquote(html.unescape(url)).partition("#")
             target = (file.parent / name).resolve() if name else file
             is_there = target.is_relative_to(site) and target.is_file()
