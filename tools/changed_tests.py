@@ -66,6 +66,7 @@ class Chooser:
         """Patterns for the names of the tests that a change of `file` can affect."""
         checks = ["tidy", *CHECKS.get(pathlib.PurePath(file).suffix, [])]
         subjects = [one for one in self.subjects.values() if matches(file, one["files"])]
+        subjects = [one for one in subjects if one.get("only")] or subjects
         listed = [pattern for subject in subjects for pattern in subject["tests"]]
         module = None if file.endswith(".md") else self.module_of(file)
         if module and TEST_CODE.search(file):

@@ -171,6 +171,8 @@ def main() -> int:
         print("\n".join(chosen))
         return 0
     whole = chosen == everything
+    if arguments.changed and not whole and not arguments.regex:
+        run.environment["CHANGED_FILES"] = "\n".join(changed_tests.changed_files(ROOT))
     run.test(
         {name: labels for name, labels in entries.items() if name in chosen},
         [name for name in items if name in chosen],

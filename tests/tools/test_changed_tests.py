@@ -17,7 +17,8 @@ sim|sim|node|
 app|src/app|node|
 """
 FILES = {
-    "subjects.toml": '[hash]\nfiles = ["src/facet/hash/*"]\ntests = ["tests/types.py"]\n',
+    "subjects.toml": '[hash]\nfiles = ["src/facet/hash/*"]\ntests = ["tests/types.py"]\n'
+    '[scan]\nfiles = ["*/scan.cc"]\ntests = ["tests/other.py"]\nonly = true\n',
     "conftest.py": "from _cluster import Cluster",
     "_cluster.py": "",
     "_load.py": "",
@@ -34,6 +35,7 @@ TESTS = [*UNITS, "sim_swarm", *PYTHON, "format", "python_lint"]
     "file, wanted",
     [
         ("src/facet/hash/hash.cc", ["facet/hash", "facet/all", PYTHON[0], "format"]),
+        ("src/facet/hash/scan.cc", ["facet/hash", "facet/all", PYTHON[2], "format"]),
         ("src/facet/all/table.h", [*UNITS[3:], "sim_swarm", *PYTHON, "format"]),
         ("src/base/bytes_test.cc", ["base", "format"]),
         ("src/fake/disk.cc", ["fake", "node", "format"]),
