@@ -84,8 +84,8 @@ def test_every_pattern_of_the_subjects_matches_something():
     stale = [
         pattern
         for subject in Chooser(ROOT, []).subjects.values()
-        for kind, patterns in subject.items()
-        for pattern in patterns
+        for kind in known
+        for pattern in subject[kind]
         if not any(matches(name, [pattern]) for name in known[kind])
     ]
     assert stale == []
