@@ -32,9 +32,7 @@ Result<std::string> scenario_text(const std::string& name_or_path) {
 }
 
 Result<Scenario> find_scenario(const std::string& name_or_path) {
-    auto text = scenario_text(name_or_path);
-    if (!text) return std::unexpected(text.error());
-    return parse_scenario(name_or_path, *text);
+    return parse_scenario(name_or_path, TRY(scenario_text(name_or_path)));
 }
 
 }  // namespace asterias::sim

@@ -198,13 +198,12 @@ bool denies_access(const HttpAnswer& answer) {
 
 Result<std::string> http_get(const port::Address& address, const std::string& path,
                              Duration timeout) {
-    auto answer = http_ask(address, "GET", path, timeout);
-    if (!answer) return std::unexpected(answer.error());
-    if (denies_access(*answer)) return fail(Errc::Conflict, error_in(*answer));
-    if (answer->code != 200)
+    auto answer = TRY(http_ask(address, "GET", path, timeout));
+    if (denies_access(answer)) return fail(Errc::Conflict, error_in(answer));
+    if (answer.code != 200)
         return fail(Errc::Unavailable, address.describe() + path + " answered with status " +
-                                           std::to_string(answer->code));
-    return answer->body;
+                                           std::to_string(answer.code));
+    return answer.body;
 }
 
 }  // namespace asterias::app

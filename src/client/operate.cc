@@ -22,12 +22,11 @@ constexpr uint16_t kDevHttpPort = 8080, kDevNodesMost = 7;
 constexpr const char* kDevDoor = "127.0.0.1:6379";
 
 Result<void> is_a_node(const port::Address& door) {
-    const auto there = http_ask(door, "GET", "/livez", kOperateSoon);
-    if (!there) return std::unexpected(there.error());
-    if (there->code == 200 && there->body == "ok\n") return {};
-    if (denies_access(*there)) return fail(Errc::Conflict, error_in(*there));
+    const auto there = TRY(http_ask(door, "GET", "/livez", kOperateSoon));
+    if (there.code == 200 && there.body == "ok\n") return {};
+    if (denies_access(there)) return fail(Errc::Conflict, error_in(there));
     // One that is not well says so in words of its own.
-    const bool ill = there->code == 503;
+    const bool ill = there.code == 503;
     return fail(ill ? Errc::Unavailable : Errc::InvalidArgument,
                 door.describe() +
                     (ill ? " reports that it is not healthy" : " is not the HTTP port of a node"));
@@ -136,13 +135,12 @@ std::expected<port::Address, int> door_of(const std::string& named, const Caller
     if (nodes.empty()) {
         door = local_door();
     } else {
-        const auto doors = addresses_of(nodes, caller);
-        if (!doors) return std::unexpected(doors.error());
-        door = first_of(*doors);
+        const auto doors = TRY(addresses_of(nodes, caller));
+        door = first_of(doors);
         // A single one that is silent or ill is asked all the same: whoever does that hears why.
-        if (!door && doors->size() == 1 && door.error().code != Errc::InvalidArgument &&
+        if (!door && doors.size() == 1 && door.error().code != Errc::InvalidArgument &&
             door.error().code != Errc::Conflict)
-            return doors->front();
+            return doors.front();
     }
     if (!door) return std::unexpected(unreachable(door.error(), caller));
     return *door;

@@ -7,9 +7,8 @@ namespace asterias::app {
 namespace {
 
 AdminReply show_pause(const AdminTarget& target, const Arguments& arguments) {
-    const auto recorded = co_await target.access.read_record();
-    if (!recorded) co_return std::unexpected(recorded.error());
-    const auto pause = pause_of(recorded->catalogue);
+    const auto recorded = CO_TRY(co_await target.access.read_record());
+    const auto pause = pause_of(recorded.catalogue);
     json::Object reply;
     reply.add("paused", pause.has_value());
     if (pause) reply.add("clock_ms", pause->clock_ms).add("origin", pause->origin);
@@ -30,15 +29,13 @@ AdminReply answer_pause(const AdminTarget& target, const Arguments& arguments) {
     const catalogue::Pause pause{
         static_cast<int64_t>(std::min<uint64_t>(clock_ms, target.access.wall().millis())),
         arguments.text("origin")};
-    const auto done = co_await node::begin_pause(target.access, pause);
-    if (!done) co_return std::unexpected(done.error());
+    CO_TRY(co_await node::begin_pause(target.access, pause));
     target.cluster.log().info("the cluster is paused for a restore");
     co_return json::Object().add("paused", true);
 }
 
 AdminReply answer_pause_release(const AdminTarget& target, const Arguments&) {
-    const auto done = co_await node::end_pause(target.access);
-    if (!done) co_return std::unexpected(done.error());
+    CO_TRY(co_await node::end_pause(target.access));
     target.cluster.log().info("the pause of the cluster is released");
     co_return json::Object().add("paused", false);
 }

@@ -134,9 +134,8 @@ Result<backup::Order> order_in(const Arguments& arguments, bool has_store) {
 }
 
 AdminReply answer_backup_status(const AdminTarget& target, const Arguments&) {
-    const auto status = co_await target.backups.status();
-    if (!status) co_return std::unexpected(status.error());
-    co_return *status ? admin::to_json(reply_of(**status)) : json::Object().add("scheduled", false);
+    const auto status = CO_TRY(co_await target.backups.status());
+    co_return status ? admin::to_json(reply_of(*status)) : json::Object().add("scheduled", false);
 }
 
 AdminReply answer_schedule(const AdminTarget& target, const Arguments& arguments) {
@@ -150,27 +149,22 @@ AdminReply answer_schedule(const AdminTarget& target, const Arguments& arguments
     if (!ticket) co_return fail(Errc::InvalidArgument, "ticket must be hexadecimal");
     backup::Order order = CO_TRY(order_in(arguments, !ticket->empty()));
     if (arguments.flag("off")) {
-        const auto ended = co_await target.backups.switch_off();
-        if (!ended) co_return std::unexpected(ended.error());
-        co_return json::Object()
-            .add("scheduled", false)
-            .add("store", *ended ? (*ended)->target : "");
+        const auto ended = CO_TRY(co_await target.backups.switch_off());
+        co_return json::Object().add("scheduled", false).add("store", ended ? ended->target : "");
     }
     order.ticket = Bytes::copy(*ticket);
-    const auto schedule = co_await target.backups.set_schedule(std::move(order));
-    if (!schedule) co_return std::unexpected(schedule.error());
+    const auto schedule = CO_TRY(co_await target.backups.set_schedule(std::move(order)));
     co_return json::Object()
         .add("scheduled", true)
-        .add("store", schedule->target)
-        .add("encrypted", schedule->is_encrypted)
-        .add("every_ms", schedule->every_ms)
-        .add("keep_ms", schedule->keep_ms);
+        .add("store", schedule.target)
+        .add("encrypted", schedule.is_encrypted)
+        .add("every_ms", schedule.every_ms)
+        .add("keep_ms", schedule.keep_ms);
 }
 
 AdminReply answer_backup_now(const AdminTarget& target, const Arguments&) {
-    const auto request = co_await target.backups.request_backup();
-    if (!request) co_return std::unexpected(request.error());
-    co_return json::Object().add("request", *request);
+    const auto request = CO_TRY(co_await target.backups.request_backup());
+    co_return json::Object().add("request", request);
 }
 
 Result<std::string> passphrase_in(const Arguments& arguments) {

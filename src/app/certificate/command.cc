@@ -84,9 +84,9 @@ port::Task<Result<std::string>> read_text(ClusterAccess& access, std::string key
 
 port::Task<Result<bool>> swap_stored(ClusterAccess& access, certificate::Swap change) {
     kv::Command swap = command_of(change);
-    const auto reply = co_await access.ask_or_create_facet(std::move(swap), kCertificateCallTime);
-    if (!reply) co_return std::unexpected(reply.error());
-    co_return reply->integer == 1;
+    const auto reply =
+        CO_TRY(co_await access.ask_or_create_facet(std::move(swap), kCertificateCallTime));
+    co_return reply.integer == 1;
 }
 
 template <typename Record>

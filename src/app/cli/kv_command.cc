@@ -107,9 +107,8 @@ private:
 
     // Sent once: what becomes of it is not known when the connection is lost.
     std::expected<resp::Value, int> ask_write(const RespClient::Command& command) {
-        auto client = doors_.enter();
-        if (!client) return std::unexpected(client.error());
-        auto answer = client->call(command);
+        auto client = TRY(doors_.enter());
+        auto answer = client.call(command);
         if (answer) return std::move(*answer);
         return std::unexpected(caller_.fail(
             kFailed, answer.error().context + "; the write may or may not have happened"));

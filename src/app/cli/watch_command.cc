@@ -74,9 +74,7 @@ private:
     bool enough() const { return has_count() || seconds_left() <= 0; }
 
     std::expected<resp::Value, int> ask(const RespClient::Command& command) {
-        auto answers = link_.ask({command});
-        if (!answers) return std::unexpected(answers.error());
-        return std::move(answers->front());
+        return std::move(TRY(link_.ask({command})).front());
     }
 
     std::expected<resp::Value, int> ask_feed() {
@@ -88,11 +86,10 @@ private:
     // An earlier version refuses the command, and so does this one until the upgrade is finalized.
     Done take_cursor() {
         if (polls_) return {};
-        const auto page = ask_feed();
-        if (!page) return std::unexpected(page.error());
-        polls_ = errors::is(*page, errors::Err);
-        if (page->is_error() && !polls_) return link_.refused(*page);
-        if (!polls_) cursor_ = text_in(*page, "cursor");
+        const auto page = TRY(ask_feed());
+        polls_ = errors::is(page, errors::Err);
+        if (page.is_error() && !polls_) return link_.refused(page);
+        if (!polls_) cursor_ = text_in(page, "cursor");
         return {};
     }
 
@@ -116,15 +113,14 @@ private:
     }
 
     Done follow() {
-        const auto page = ask_feed();
-        if (!page) return std::unexpected(page.error());
-        if (page->is_error()) {
-            if (!errors::is(*page, errors::Compacted)) return link_.refused(*page);
+        const auto page = TRY(ask_feed());
+        if (page.is_error()) {
+            if (!errors::is(page, errors::Compacted)) return link_.refused(page);
             caller_.tell("some changes were missed, so the keys are read again");
             cursor_.clear();
             return {};
         }
-        for (const resp::Value& event : part_of(*page, "events").items) {
+        for (const resp::Value& event : part_of(page, "events").items) {
             // A flush is that of one keyspace, and the keys may be of several.
             if (part_of(event, "key").is_null()) {
                 cursor_.clear();
@@ -133,7 +129,7 @@ private:
             if (const Done taken = take(event); !taken) return taken;
             cursor_ = text_in(event, "cursor");
         }
-        cursor_ = text_in(*page, "cursor");
+        cursor_ = text_in(page, "cursor");
         return {};
     }
 
@@ -145,10 +141,9 @@ private:
             change(key, type.empty() ? std::nullopt : std::optional(std::string(kNoString)));
         } else {
             // The feed leaves out a long value. If the key has changed again, an event follows.
-            const auto now = ask({"MGET", key});
-            if (!now) return std::unexpected(now.error());
-            if (now->is_error()) return link_.refused(*now);
-            if (!now->items[0].is_null()) change(key, now->items[0].text.str());
+            const auto now = TRY(ask({"MGET", key}));
+            if (now.is_error()) return link_.refused(now);
+            if (!now.items[0].is_null()) change(key, now.items[0].text.str());
         }
         return {};
     }
@@ -180,10 +175,9 @@ private:
             }
             return found;
         }
-        const auto answer = ask({"GET", options_.key});
-        if (!answer) return std::unexpected(answer.error());
-        if (answer->is_error()) return link_.refused(*answer);
-        if (!answer->is_null()) found.emplace(options_.key, answer->text.str());
+        const auto answer = TRY(ask({"GET", options_.key}));
+        if (answer.is_error()) return link_.refused(answer);
+        if (!answer.is_null()) found.emplace(options_.key, answer.text.str());
         return found;
     }
 

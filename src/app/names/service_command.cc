@@ -161,11 +161,7 @@ private:
         return is_empty && !lists ? kCheckFailed : kDone;
     }
 
-    Replied ask(const Words& words) {
-        auto answers = link_.ask({words});
-        if (!answers) return std::unexpected(answers.error());
-        return std::move(answers->front());
-    }
+    Replied ask(const Words& words) { return std::move(TRY(link_.ask({words})).front()); }
 
     // Prints changes as they happen. After the first reply, the watch survives node failures.
     int watch() {

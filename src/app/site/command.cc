@@ -280,15 +280,13 @@ AdminReply answer_site(const AdminTarget& target, const Arguments& arguments) {
 AdminReply answer_invite(const AdminTarget& target, const Arguments& arguments) {
     CO_TRY(expect_administrator(*target.viewer, "inviting a standby"));
     const site::Driver::Places places = CO_TRY(places_in(arguments));
-    const auto token = co_await target.site->invite(places);
-    if (!token) co_return std::unexpected(token.error());
-    co_return json::Object().add("token", *token);
+    const auto token = CO_TRY(co_await target.site->invite(places));
+    co_return json::Object().add("token", token);
 }
 
 AdminReply answer_moment(const AdminTarget& target, const Arguments&) {
-    const auto moment = co_await target.site->promoted_moment();
-    if (!moment) co_return std::unexpected(moment.error());
-    co_return json::Object().add("moment", json::to_base64(stream::encode(*moment).view()));
+    const auto moment = CO_TRY(co_await target.site->promoted_moment());
+    co_return json::Object().add("moment", json::to_base64(stream::encode(moment).view()));
 }
 
 Parameter site_flag(std::string name, std::string help, bool local = false) {

@@ -400,9 +400,7 @@ int list_topics(TopicSession& session) {
 int describe_topic(TopicSession& session) {
     resp::Value info;
     const Surveyed logs = with_rates(session, "partition", "end", [&]() -> Surveyed {
-        Replied reply = session.ask(session.words, Effect::Reads);
-        if (!reply) return std::unexpected(reply.error());
-        info = std::move(*reply);
+        info = TRY(session.ask(session.words, Effect::Reads));
         return part_of(info, "logs").items;
     });
     if (!logs) return logs.error();

@@ -258,8 +258,7 @@ Result<Catalogue> decode_catalogue(const Bytes& bytes) {
         c.refusals.push_back(std::move(r));
     }
     if (format != kFirstFormat && reader.ok()) {
-        const auto rest = read_rest(reader.bytes(), c);
-        if (!rest) return std::unexpected(rest.error());
+        TRY(read_rest(reader.bytes(), c));
     }
     if (format == kCodecFormat) read_nodes(reader, c);
     if (!reader.ok() || !reader.at_end() || !plausible(c)) return fail(Errc::Corrupt, "catalogue");

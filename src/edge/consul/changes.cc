@@ -181,8 +181,7 @@ port::Task<kv::Reply> carry_out(Visit& visit, const Edit& edit) {
 Job<Response> change(Visit& visit, Plan plan) {
     const Instant deadline = visit.gateway.now() + visit.gateway.options.command_timeout;
     while (true) {
-        const Checked<> fresh = co_await visit.refresh(deadline);
-        if (!fresh) co_return std::unexpected(fresh.error());
+        CO_TRY(co_await visit.refresh(deadline));
         const Edit edit = CO_TRY(prepare(visit, plan));
         const kv::Reply reply = co_await carry_out(visit, edit);
         const bool has_failed = reply.kind == kv::Reply::Kind::Error;
@@ -449,8 +448,7 @@ Job<Response> deregister_from_catalogue(Visit& visit) {
     if (node.empty()) co_return bad_request("Must provide node");
     std::vector<Plan> plans;
     if (service.empty() && check.empty()) {
-        const Checked<> fresh = co_await visit.refresh(visit.patience_ends);
-        if (!fresh) co_return std::unexpected(fresh.error());
+        CO_TRY(co_await visit.refresh(visit.patience_ends));
         visit.view.read([&](const names::Copy& copy) {
             const auto members = copy.directory.nodes().find(lower_case(node));
             if (members == copy.directory.nodes().end()) return;

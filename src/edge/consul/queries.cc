@@ -267,8 +267,7 @@ Job<Response> answer_blocking(Visit& visit, Query query) {
 // The paths of an agent do not block, and show only what came through them.
 Job<Response> answer_as_agent(Visit& visit, Query query) {
     const Selection selection = CO_TRY(selection_of(visit));
-    const Checked<> fresh = co_await visit.refresh(visit.patience_ends);
-    if (!fresh) co_return std::unexpected(fresh.error());
+    CO_TRY(co_await visit.refresh(visit.patience_ends));
     query.over = Over::Node;
     query.name = lower_case(visit.agent().node.name);
     query.show = [show = query.show](const Shown& one, std::vector<Item>& items) {

@@ -426,8 +426,7 @@ port::Task<Answered<std::string>> Login::grant_token(edge_web::Exchange& exchang
                           "the form needs the user as client_id, and the password as "
                           "refresh_token or client_secret");
     if (has_users()) {
-        const auto user = co_await check(exchange, given);
-        if (!user) co_return std::unexpected(user.error());
+        CO_TRY(co_await check(exchange, given));
     }
     co_return json::Object()
         .add("access_token", json::to_base64(given.name + ":" + given.password))

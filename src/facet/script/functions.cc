@@ -28,10 +28,9 @@ Reply wrong_form(std::string_view subcommand) {
 
 std::expected<Library, Reply> compile_library(TimedHost& host, const Bytes& code) {
     if (code.size() > kScriptBytesMax) return std::unexpected(Reply::error(kScriptTooLong));
-    auto name = name_of_library(code.view());
-    if (!name) return std::unexpected(std::move(name.error()));
+    auto name = TRY(name_of_library(code.view()));
     host.spend(4 * code.size());
-    Library library{std::move(*name), lua::sha1_hex(code.view()), 0, {}};
+    Library library{std::move(name), lua::sha1_hex(code.view()), 0, {}};
     auto loaded = host.interpreter(false).load(host, {library.digest, code.view()});
     if (auto* error = std::get_if<Reply>(&loaded)) return std::unexpected(std::move(*error));
     library.functions = std::get<std::vector<lua::Function>>(std::move(loaded));

@@ -445,9 +445,8 @@ struct Found {
 using Search = std::expected<Found, Reply>;
 
 Search with_text(std::string digest, const Bytes& text) {
-    const auto flags = flags_of_script(text.view());
-    if (!flags) return std::unexpected(flags.error());
-    return Found{std::move(digest), *flags, [text] { return text; }};
+    const auto flags = TRY(flags_of_script(text.view()));
+    return Found{std::move(digest), flags, [text] { return text; }};
 }
 
 Search find_attached(const CommandView& command) {

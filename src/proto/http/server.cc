@@ -35,12 +35,11 @@ std::string chunk_line(size_t size) {
 }
 
 Parsed<Head> ServerConnection::read_head(std::string_view input, size_t& at, size_t bytes_max) {
-    const auto text = scan_head(input, at, bytes_max);
-    if (!text) return std::unexpected(text.error());
-    if (!*text) return std::nullopt;
+    const auto text = TRY(scan_head(input, at, bytes_max));
+    if (!text) return std::nullopt;
     Message message;
     message.fields.reserve(8);
-    if (const auto refusal = parse_head(**text, message)) return std::unexpected(*refusal);
+    if (const auto refusal = parse_head(*text, message)) return std::unexpected(*refusal);
     return head_of(message);
 }
 
@@ -75,10 +74,9 @@ Parsed<Bytes> ServerConnection::read_body(std::string_view input, size_t& at, si
             close();
             return std::unexpected(Refusal{413, "the body is longer than http-body-bytes-max"});
         }
-        const auto piece = read_piece(input, at);
-        if (!piece) return std::unexpected(piece.error());
-        if (!*piece) return std::nullopt;
-        body_.append(**piece);
+        const auto piece = TRY(read_piece(input, at));
+        if (!piece) return std::nullopt;
+        body_.append(*piece);
     }
     return body_.take();
 }

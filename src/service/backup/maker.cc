@@ -20,10 +20,9 @@ port::Task<Result<std::set<uint64_t>>> find_unlisted(
     std::function<uint64_t(const std::string& file)> number_of) {
     for (int i = 0; i < kListingsOfMissingFile && !numbers.empty(); ++i) {
         if (i > 0) co_await shift.access.pause(shift.pace.retry / 4);
-        const auto listed = co_await shift.store->list(folder);
-        if (!listed) co_return std::unexpected(listed.error());
+        const auto listed = CO_TRY(co_await shift.store->list(folder));
         if (!shift.goes_on()) co_return fail(Errc::Closed, "this node ships no more backups");
-        for (const auto& [file, bytes] : *listed)
+        for (const auto& [file, bytes] : listed)
             numbers.erase(number_of(file));
     }
     co_return numbers;
@@ -59,19 +58,18 @@ port::Task<Result<ReadChunk>> read_chunk(Shift& shift, GroupId group, stream::Ke
                                          LogIndex at_least) {
     ReadChunk chunk;
     for (uint64_t bytes = 0;;) {
-        auto slice = co_await shift.source.slice(group, range, at_least);
-        if (!slice) co_return std::unexpected(slice.error());
+        auto slice = CO_TRY(co_await shift.source.slice(group, range, at_least));
         if (!shift.goes_on()) co_return fail(Errc::Closed, "this node ships no more backups");
-        chunk.applied = std::max(chunk.applied, slice->applied);
-        for (stream::Row& row : slice->rows) {
+        chunk.applied = std::max(chunk.applied, slice.applied);
+        for (stream::Row& row : slice.rows) {
             chunk.until = row.key;
             if (bytes >= 2 * shift.pace.chunk_bytes) co_return chunk;
             bytes += row.key.size() + row.record.size();
             chunk.rows.push_back(std::move(row));
         }
-        chunk.until = slice->next.empty() ? range.until : slice->next;
-        if (slice->next.empty() || bytes >= shift.pace.chunk_bytes) co_return chunk;
-        range.from = slice->next;
+        chunk.until = slice.next.empty() ? range.until : slice.next;
+        if (slice.next.empty() || bytes >= shift.pace.chunk_bytes) co_return chunk;
+        range.from = slice.next;
     }
 }
 
@@ -92,8 +90,7 @@ port::Task<Result<>> check_chunks(Shift& shift) {
             }
     if (chunks.empty()) co_return Result<>{};
     const uint64_t timeline = shift.progress.timeline.id;
-    const auto listed = co_await shift.store->list(chunks_folder(timeline));
-    if (!listed) co_return std::unexpected(listed.error());
+    const auto listed = CO_TRY(co_await shift.store->list(chunks_folder(timeline)));
     const uint64_t budget = std::max(kVerifiedBytesMax, all_bytes / kVerifiedShare);
     const uint64_t first = shift.progress.verified;
     uint64_t read_bytes = 0;
@@ -101,7 +98,7 @@ port::Task<Result<>> check_chunks(Shift& shift) {
     for (size_t i = 0; i < chunks.size(); ++i) {
         const StoredChunk& one = chunks[(first + i) % chunks.size()];
         const std::string file = file_of(timeline, one.chunk);
-        const bool has_turn = read_bytes < budget, is_listed = listed->contains(file);
+        const bool has_turn = read_bytes < budget, is_listed = listed.contains(file);
         if (is_listed && !has_turn) continue;
         if (is_listed || !has_loss) {
             const auto content = co_await shift.get_surely(file);
@@ -260,17 +257,16 @@ port::Task<Result<>> Maker::read_group(GroupId group) {
                                        shift_.pace.chunk_bytes / kSmallChunkShare);
         if (!range) break;
         const LogIndex at_least = std::max(track->shipped, LogIndex(1));
-        const auto read = co_await read_chunk(shift_, group, *range, at_least);
-        if (!read) co_return std::unexpected(read.error());
+        const auto read = CO_TRY(co_await read_chunk(shift_, group, *range, at_least));
         Chunk chunk;
-        if (!read->rows.empty()) {
-            Bytes content = encode_rows(read->rows);
+        if (!read.rows.empty()) {
+            Bytes content = encode_rows(read.rows);
             chunk = {.backup = job_->id, .number = ++job_->chunks, .bytes = content.size()};
             job_->read_bytes += chunk.bytes;
             shift_.metrics.read_bytes.add(chunk.bytes);
             uploads_.put(file_of(shift_.progress.timeline.id, chunk), std::move(content));
         }
-        draft->add(std::move(chunk), read->until, read->applied);
+        draft->add(std::move(chunk), read.until, read.applied);
         co_await uploads_.wait_below(kChunkUploads);
     }
     co_return Result<>{};
@@ -278,11 +274,10 @@ port::Task<Result<>> Maker::read_group(GroupId group) {
 
 // Succeeds if the newest stored moment began after the reading, and can be restored.
 port::Task<Result<>> Maker::wait_for_moment() {
-    const auto fresh = co_await shift_.source.fresh_moment();
-    if (!fresh) co_return std::unexpected(fresh.error());
-    shipper_.hurry(fresh->number);
+    const auto fresh = CO_TRY(co_await shift_.source.fresh_moment());
+    shipper_.hurry(fresh.number);
     const auto& stored = shipper_.stored_moment();
-    while (shift_.goes_on() && (!stored || stored->number < fresh->number))
+    while (shift_.goes_on() && (!stored || stored->number < fresh.number))
         co_await shift_.access.pause(kMomentPoll);
     if (!shift_.goes_on()) co_return fail(Errc::Closed, "this node ships no more backups");
     for (const auto& [group, index] : stored->groups) {

@@ -29,11 +29,10 @@ constexpr Duration kPrunerPoll = milliseconds(500);
 
 port::Task<Result<>> remove_below(Shift& shift, std::string folder,
                                   std::function<bool(const std::string&)> is_expired) {
-    const auto listed = co_await shift.store->list(std::move(folder));
-    if (!listed) co_return std::unexpected(listed.error());
+    const auto listed = CO_TRY(co_await shift.store->list(std::move(folder)));
     if (!shift.goes_on()) co_return fail(Errc::Closed, "this node ships no more backups");
     std::vector<std::string> files;
-    for (const auto& [file, bytes] : *listed)
+    for (const auto& [file, bytes] : listed)
         if (is_expired(file)) files.push_back(file);
     const size_t count = files.size();
     Result<> removed;
@@ -55,9 +54,8 @@ port::Task<Result<std::set<uint64_t>>> timelines_ended_by(Shift& shift, int64_t 
     const std::vector<uint64_t> earlier = shift.progress.earlier;
     std::set<uint64_t> ended;
     for (const uint64_t timeline : earlier) {
-        const auto listed = co_await shift.store->list(segments_folder(timeline));
-        if (!listed) co_return std::unexpected(listed.error());
-        if (std::ranges::none_of(*listed, is_later)) ended.insert(timeline);
+        const auto listed = CO_TRY(co_await shift.store->list(segments_folder(timeline)));
+        if (std::ranges::none_of(listed, is_later)) ended.insert(timeline);
     }
     co_return ended;
 }
@@ -80,8 +78,7 @@ port::Task<Result<>> prune(Shift& shift, uint64_t kept_id) {
         co_return Result<>{};
     }
     if (!kept) co_return std::unexpected(kept.error());
-    const auto ended = co_await timelines_ended_by(shift, kept->finished_ms);
-    if (!ended) co_return std::unexpected(ended.error());
+    const auto ended = CO_TRY(co_await timelines_ended_by(shift, kept->finished_ms));
     std::set<std::pair<uint64_t, uint64_t>> used;
     for (const Base& base : kept->bases)
         for (const Chunk& chunk : base.chunks)
@@ -90,7 +87,7 @@ port::Task<Result<>> prune(Shift& shift, uint64_t kept_id) {
     const auto is_old_backup = [&](const std::string& file) {
         const auto name = backup_named(file);
         if (!name) return false;
-        return name->timeline == timeline ? name->id < kept_id : ended->contains(name->timeline);
+        return name->timeline == timeline ? name->id < kept_id : ended.contains(name->timeline);
     };
     const auto is_old_chunk = [&](const std::string& file) {
         const auto chunk = chunk_named(file);
@@ -106,7 +103,7 @@ port::Task<Result<>> prune(Shift& shift, uint64_t kept_id) {
     for (uint64_t number = progress.pruned_segment / kSegmentsOfFolder * kSegmentsOfFolder;
          done && number < kept->first_segment; number += kSegmentsOfFolder)
         done = co_await remove_below(shift, folder_of_segment(timeline, number), is_old_segment);
-    for (const uint64_t old : *ended) {
+    for (const uint64_t old : ended) {
         if (done) done = co_await remove_below(shift, timeline_folder(old), is_any);
         if (done) std::erase(progress.earlier, old);
     }
@@ -313,10 +310,9 @@ port::Task<Result<Report>> Service::fetch_report() {
             if (auto told = stream::decode<Report>(*answer)) report = std::move(*told);
     }
     if (report && report->progress.timeline.id != 0) co_return std::move(*report);
-    auto recorded = co_await read_progress(access_);
-    if (!recorded) co_return std::unexpected(recorded.error());
+    auto recorded = CO_TRY(co_await read_progress(access_));
     if (!report) report.emplace();
-    report->progress = std::move(recorded->progress);
+    report->progress = std::move(recorded.progress);
     report->progress.groups.clear();
     co_return std::move(*report);
 }
@@ -335,9 +331,8 @@ std::optional<Status> Service::status_of(Report report) const {
 
 port::Task<Result<std::optional<Status>>> Service::status() {
     if (!schedule_of(*access_.catalogue())) co_return std::optional<Status>();
-    auto report = co_await fetch_report();
-    if (!report) co_return std::unexpected(report.error());
-    co_return status_of(std::move(*report));
+    auto report = CO_TRY(co_await fetch_report());
+    co_return status_of(std::move(report));
 }
 
 std::vector<admin::Finding> Service::findings() const {
@@ -380,9 +375,7 @@ port::Task<Result<Schedule>> Service::set_schedule(Order order) {
     if (!order.ticket.empty()) {
         // An unfinished upgrade is refused before any node stores the ticket.
         CO_TRY(check_store(true));
-        auto installed = co_await keeper_->install(order.ticket);
-        if (!installed) co_return std::unexpected(installed.error());
-        store = std::move(*installed);
+        store = CO_TRY(co_await keeper_->install(order.ticket));
     }
     Schedule next;
     const node::ClusterAccess::Change change = [&](const Catalogue& now) -> Result<Catalogue> {
@@ -402,8 +395,7 @@ port::Task<Result<Schedule>> Service::set_schedule(Order order) {
         }
         return with_schedule(now, &next, random);
     };
-    const auto changed = co_await access_.change_catalogue(change);
-    if (!changed) co_return std::unexpected(changed.error());
+    CO_TRY(co_await access_.change_catalogue(change));
     co_return next;
 }
 
@@ -413,8 +405,7 @@ port::Task<Result<std::optional<Schedule>>> Service::switch_off() {
         ended = schedule_of(now);
         return with_schedule(now, nullptr, 0);
     };
-    const auto changed = co_await access_.change_catalogue(change);
-    if (!changed) co_return std::unexpected(changed.error());
+    CO_TRY(co_await access_.change_catalogue(change));
     co_return ended;
 }
 
@@ -429,8 +420,7 @@ port::Task<Result<uint64_t>> Service::request_backup() {
         request = schedule->request = now.generation;
         return catalogue::with_section(now, catalogue::Section::Stream, encode(*schedule));
     };
-    const auto changed = co_await access_.change_catalogue(change);
-    if (!changed) co_return std::unexpected(changed.error());
+    CO_TRY(co_await access_.change_catalogue(change));
     co_return request;
 }
 

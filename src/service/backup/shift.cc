@@ -64,12 +64,10 @@ port::Task<bool> Shift::begin() {
 }
 
 port::Task<Result<>> Shift::take_over() {
-    const auto opened = co_await keeper.open(schedule.ticket);
-    if (!opened) co_return std::unexpected(opened.error());
-    store = opened->files;
-    auto recorded = co_await read_progress(access);
-    if (!recorded) co_return std::unexpected(recorded.error());
-    Progress next = std::move(recorded->progress);
+    const auto opened = CO_TRY(co_await keeper.open(schedule.ticket));
+    store = opened.files;
+    auto recorded = CO_TRY(co_await read_progress(access));
+    Progress next = std::move(recorded.progress);
     const node::CataloguePtr known = access.catalogue();
     const bool is_own = next.timeline.cluster == access.identity().founding.cluster;
     if (!goes_on() || schedule_of(*known).value_or(Schedule()).ticket != schedule.ticket ||
@@ -81,9 +79,8 @@ port::Task<Result<>> Shift::take_over() {
                      ? drawn_shift_after(next.shift, access.shard().entropy().next())
                      : next.shift + 1;
     next.generation = known->generation;
-    const auto written = co_await write(recorded->version, next);
-    if (!written) co_return std::unexpected(written.error());
-    if (!*written) co_return fail(Errc::Unavailable, "another node has recorded its progress");
+    const auto written = CO_TRY(co_await write(recorded.version, next));
+    if (!written) co_return fail(Errc::Unavailable, "another node has recorded its progress");
     progress = std::move(next);
     log.info("this node ships the backups of timeline " + text_of_timeline(progress.timeline.id) +
              " to " + schedule.target);
@@ -225,9 +222,8 @@ port::Task<Result<Bytes>> Shift::get_surely(std::string file) {
 
 port::Task<Result<Backup>> Shift::get_backup(uint64_t id) {
     std::string file = file_of(BackupName{progress.timeline.id, id});
-    const auto content = co_await get_surely(std::move(file));
-    if (!content) co_return std::unexpected(content.error());
-    co_return decode_backup(*content);
+    const auto content = CO_TRY(co_await get_surely(std::move(file)));
+    co_return decode_backup(content);
 }
 
 void Uploads::put(std::string file, Bytes content, std::function<void()> on_stored) {

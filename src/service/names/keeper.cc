@@ -136,8 +136,7 @@ port::Task<Result<void>> CopyFile::rewrite() {
     bytes_ = queued_bytes_ = 0;
     file_.reset();
     std::ignore = co_await disk.remove(aside);
-    auto file = co_await disk.open(aside, port::OpenMode::Create);
-    if (!file) co_return std::unexpected(file.error());
+    auto file = CO_TRY(co_await disk.open(aside, port::OpenMode::Create));
     std::string last_id, last_name, last_rule;
     uint64_t size = 0;
     for (bool is_last = false; !is_last;) {
@@ -148,13 +147,13 @@ port::Task<Result<void>> CopyFile::rewrite() {
         std::vector<Bytes> frame{encode_frame({position, std::move(entries)})};
         const uint64_t at = std::exchange(size, size + frame[0].size());
         const auto durability = is_last ? port::Durability::Synced : port::Durability::Volatile;
-        const auto written = co_await (*file)->write(at, std::move(frame), durability);
+        const auto written = co_await file->write(at, std::move(frame), durability);
         if (written) continue;
         std::ignore = co_await disk.remove(aside);
         co_return written;
     }
     if (auto renamed = co_await disk.rename(aside, path_); !renamed) co_return renamed;
-    file_ = std::move(*file);
+    file_ = std::move(file);
     bytes_ = rewritten_bytes_ = size;
     co_return co_await disk.sync_directory(parts_.directory);
 }

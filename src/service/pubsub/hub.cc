@@ -195,14 +195,13 @@ void Hub::on_known(NodeId node, const InterestKnown& known) {
 // ------------------------------------------------------------------------------- from other nodes
 
 Result<void> Hub::receive(const rpc::Peer& from, const Bytes& body) {
-    auto read = read_body(body);
-    if (!read) return std::unexpected(read.error());
-    if (auto* known = std::get_if<InterestKnown>(&*read)) {
+    auto read = TRY(read_body(body));
+    if (auto* known = std::get_if<InterestKnown>(&read)) {
         on_known(from.node, *known);
-    } else if (auto* interest = std::get_if<Interest>(&*read)) {
+    } else if (auto* interest = std::get_if<Interest>(&read)) {
         spread(from, std::make_shared<const Interest>(std::move(*interest)));
     } else {
-        take_all(from, std::move(std::get<Delivery>(*read)));
+        take_all(from, std::move(std::get<Delivery>(read)));
     }
     return {};
 }

@@ -387,10 +387,8 @@ Header Endpoint::header(FrameType type, uint64_t request, uint32_t remaining_ms)
 }
 
 Result<void> Endpoint::listen(const port::Address& address) {
-    auto listener = shard_.net().listen(
-        address, [this](std::unique_ptr<port::Connection> c) { accept(std::move(c)); });
-    if (!listener) return std::unexpected(listener.error());
-    listener_ = std::move(*listener);
+    listener_ = TRY(shard_.net().listen(
+        address, [this](std::unique_ptr<port::Connection> c) { accept(std::move(c)); }));
     return {};
 }
 

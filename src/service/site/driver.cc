@@ -253,8 +253,7 @@ port::Task<Result<Bytes>> Driver::Impl::answer(Bytes encoded) {
     if (request.question == Question::Found) co_return founding();
     if (request.secret.empty()) co_return fail(Errc::Conflict, "a token alone may not ask that");
     if (!own.is_paired()) {
-        const auto paired = co_await change_state(access, admit);
-        if (!paired) co_return std::unexpected(paired.error());
+        CO_TRY(co_await change_state(access, admit));
         log.info("the cluster " + to_string(request.from) + " is now the standby of this site");
     }
     note_epoch(request.epoch);
@@ -343,9 +342,8 @@ port::Task<admin::Site> Driver::Impl::status() {
 port::Task<Result<admin::Plan>> Driver::Impl::check_promotion(Role role, bool force) {
     admin::Plan plan;
     if (role.phase != Phase::Following || (!force && role.wants_switch)) co_return plan;
-    const auto recorded = co_await mirror.recorded_moment();
-    if (!recorded) co_return std::unexpected(recorded.error());
-    if (!*recorded)
+    const auto recorded = CO_TRY(co_await mirror.recorded_moment());
+    if (!recorded)
         plan.obstacles.emplace_back(
             "this standby has no complete copy yet. asterias site shows how far it is");
     const auto primary = co_await peer.look();
@@ -416,8 +414,7 @@ port::Task<Result<std::string>> Driver::invite(Places places) {
         own.authority = places.authority;
         return with_invitation(std::move(own), invitation, access.wall());
     };
-    if (const auto stored = co_await change_state(access, edit); !stored)
-        co_return std::unexpected(stored.error());
+    CO_TRY(co_await change_state(access, edit));
     Contact contact = co_await impl_->greeter.contact();
     if (contact.addresses.empty())
         co_return fail(Errc::Conflict, "no node has an HTTP port. Name one with --address");
@@ -506,11 +503,10 @@ port::Task<Result<>> Driver::check_finalizing() {
 }
 
 port::Task<Result<stream::Moment>> Driver::promoted_moment() {
-    auto recorded = co_await impl_->mirror.recorded_moment();
-    if (!recorded) co_return std::unexpected(recorded.error());
-    if (!*recorded || impl_->state().role.phase != Phase::Serving)
+    auto recorded = CO_TRY(co_await impl_->mirror.recorded_moment());
+    if (!recorded || impl_->state().role.phase != Phase::Serving)
         co_return fail(Errc::NotFound, "this site has not been promoted");
-    co_return std::move(**recorded);
+    co_return std::move(*recorded);
 }
 
 std::string draw_secret(port::Entropy& entropy) {

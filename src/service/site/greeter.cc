@@ -107,8 +107,7 @@ port::Task<> Greeter::greet() {
 
 port::Task<Result<Bytes>> Greeter::answer(Bytes greeting) {
     Greeting received = CO_TRY(stream::decode<Greeting>(greeting));
-    const auto reacted = co_await react(std::move(received), false);
-    if (!reacted) co_return std::unexpected(reacted.error());
+    CO_TRY(co_await react(std::move(received), false));
     const Greeting own = CO_TRY(co_await own_greeting());
     co_return stream::encode(own);
 }
@@ -138,8 +137,7 @@ port::Task<Result<>> Greeter::react(Greeting greeting, bool is_reply) {
         return after_greeting(std::move(own), greeting.role, has_reached);
     };
     if (edit(before) == before) co_return Result<>();
-    const auto stored = co_await change_state(parts_.access, edit);
-    if (!stored) co_return std::unexpected(stored.error());
+    CO_TRY(co_await change_state(parts_.access, edit));
     co_return Result<>();
 }
 

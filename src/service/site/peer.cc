@@ -39,9 +39,8 @@ port::Task<Result<Bytes>> Peer::send(Question question, Bytes body) {
 
 template <typename Reply>
 port::Task<Result<Reply>> Peer::ask(Question question, Bytes body) {
-    const auto reply = co_await send(question, std::move(body));
-    if (!reply) co_return std::unexpected(reply.error());
-    co_return stream::decode<Reply>(*reply);
+    const auto reply = CO_TRY(co_await send(question, std::move(body)));
+    co_return stream::decode<Reply>(reply);
 }
 
 port::Task<Result<Role>> Peer::look() { return ask<Role>(Question::Look, {}); }
@@ -66,10 +65,9 @@ port::Task<Result<stream::Slice>> Peer::slice(GroupId group, stream::KeyRange ra
                                               LogIndex at_least) {
     const StreamCall call{
         .group = group, .index = at_least.value, .range = std::move(range), .seen = seen_};
-    auto found = co_await ask<StampedSlice>(Question::Slice, stream::encode(call));
-    if (!found) co_return std::unexpected(found.error());
-    seen_.add(found->stamp);
-    co_return std::move(found->slice);
+    auto found = CO_TRY(co_await ask<StampedSlice>(Question::Slice, stream::encode(call)));
+    seen_.add(found.stamp);
+    co_return std::move(found.slice);
 }
 
 port::Task<Result<std::vector<stream::Moment>>> Peer::moments(uint64_t after) {
@@ -119,10 +117,9 @@ port::Task<Result<Bytes>> Peer::answer_from(stream::Source& source, Question que
                        "the primary lacks writes that the standby has. See asterias why");
     const LogIndex index(call.index);
     if (question == Question::Entries) {
-        const auto run = co_await source.entries(
-            call.group, index, std::clamp<uint64_t>(call.bytes, 1, kRunBytesMost));
-        if (!run) co_return std::unexpected(run.error());
-        co_return stream::encode(*run);
+        const auto run = CO_TRY(co_await source.entries(
+            call.group, index, std::clamp<uint64_t>(call.bytes, 1, kRunBytesMost)));
+        co_return stream::encode(run);
     }
     if (question == Question::Slice) {
         StampedSlice reply;
@@ -145,9 +142,8 @@ port::Task<Result<Bytes>> Peer::answer_from(stream::Source& source, Question que
 port::Task<Result<Founding>> ask_for_founding(Link& link, Token token) {
     const Request request{.invitation = token.invitation, .question = Question::Found};
     Link::SiteCall call{std::move(token.primary), stream::encode(request), kStreamTimeout};
-    const auto reply = co_await link.call(std::move(call));
-    if (!reply) co_return std::unexpected(reply.error());
-    co_return stream::decode<Founding>(*reply);
+    const auto reply = CO_TRY(co_await link.call(std::move(call)));
+    co_return stream::decode<Founding>(reply);
 }
 
 }  // namespace asterias::site

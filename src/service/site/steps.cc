@@ -40,9 +40,8 @@ port::Task<Result<State>> change_state(node::ClusterAccess& access, Edit edit) {
         return stream::with_reader(changed, stream::Reader::Standby, feeds_standby(next),
                                    access.shard().entropy().next());
     };
-    const auto stored = co_await access.change_catalogue(change);
-    if (!stored) co_return std::unexpected(stored.error());
-    co_return state_of(*stored);
+    const auto stored = CO_TRY(co_await access.change_catalogue(change));
+    co_return state_of(stored);
 }
 
 port::Task<bool> Steps::take() {
@@ -93,8 +92,7 @@ port::Task<Result<Finished>> Steps::work(Role role) {
     if (role.phase == Phase::Promoting) co_return co_await promote(role.was_forced);
     if (role.phase == Phase::Rejoining)
         co_return finished_if(co_await parts_.mirror.rejoin(role.fork));
-    const auto closed = co_await parts_.mirror.close_groups();
-    if (!closed) co_return std::unexpected(closed.error());
+    CO_TRY(co_await parts_.mirror.close_groups());
     co_return Finished();
 }
 
@@ -102,8 +100,7 @@ port::Task<Result<Finished>> Steps::open_late_copies() {
     // Opening the servers is a write, which the site refuses until it serves again.
     stream::WalSource* const servers = parts_.stream.wal_source();
     if (servers && state_of(*parts_.access.catalogue()).has_closed_servers)
-        if (const auto opened = co_await servers->open_servers(); !opened)
-            co_return std::unexpected(opened.error());
+        CO_TRY(co_await servers->open_servers());
     const auto are_open = co_await parts_.mirror.open_late_copies();
     if (are_open.value_or(false)) co_return Finished();
     co_await parts_.access.pause(kLateCopiesPause, parts_.access.catalogue()->generation);
@@ -122,11 +119,9 @@ port::Task<Result<Finished>> Steps::quiesce() {
 
 // Without a moment after the ends, the standby could never be promoted.
 port::Task<Result<Finished>> Steps::hand_over() {
-    auto ends = co_await parts_.mirror.close_groups();
-    if (!ends) co_return std::unexpected(ends.error());
-    const auto last = co_await parts_.stream.fresh_moment();
-    if (!last) co_return std::unexpected(last.error());
-    co_return Finished{.ends = std::move(*ends)};
+    auto ends = CO_TRY(co_await parts_.mirror.close_groups());
+    CO_TRY(co_await parts_.stream.fresh_moment());
+    co_return Finished{.ends = std::move(ends)};
 }
 
 port::Task<Result<Finished>> Steps::reopen() {
@@ -136,10 +131,9 @@ port::Task<Result<Finished>> Steps::reopen() {
 port::Task<Result<Finished>> Steps::promote(bool is_forced) {
     using catalogue::Catalogue;
     node::ClusterAccess& access = parts_.access;
-    const auto recorded = co_await parts_.mirror.recorded_moment();
-    if (!recorded) co_return std::unexpected(recorded.error());
-    if (!*recorded) co_return fail(Errc::NotFound, "this site has no complete copy");
-    const stream::Moment& moment = **recorded;
+    const auto recorded = CO_TRY(co_await parts_.mirror.recorded_moment());
+    if (!recorded) co_return fail(Errc::NotFound, "this site has no complete copy");
+    const stream::Moment& moment = *recorded;
     const node::ClusterAccess::Change fork = [&](const Catalogue& now) -> Result<Catalogue> {
         const stream::Timeline own = stream::readers_of(now).timeline;
         if (phase_of(now) != Phase::Promoting ||
@@ -148,11 +142,9 @@ port::Task<Result<Finished>> Steps::promote(bool is_forced) {
         return stream::with_timeline(now, moment.timeline, moment.number,
                                      access.shard().entropy().next());
     };
-    if (const auto forked = co_await access.change_catalogue(fork); !forked)
-        co_return std::unexpected(forked.error());
-    auto promoted = co_await parts_.mirror.promote(is_forced);
-    if (!promoted) co_return std::unexpected(promoted.error());
-    co_return Finished{.fork = std::move(*promoted)};
+    CO_TRY(co_await access.change_catalogue(fork));
+    auto promoted = CO_TRY(co_await parts_.mirror.promote(is_forced));
+    co_return Finished{.fork = std::move(promoted)};
 }
 
 }  // namespace asterias::site

@@ -206,9 +206,7 @@ private:
         chunk.from = TRY(send(from_kafka::import_command(chunk.partition, origin_)));
         TRY(log.for_each_entry([&](const topic::Entry& entry) -> Result<> {
             if (entry.is_marker || entry.last < head.start) return {};
-            const Result<bool> counts = is_committed(log, entry);
-            if (!counts) return std::unexpected(counts.error());
-            if (!*counts) return {};
+            if (!TRY(is_committed(log, entry))) return {};
             if (Result<> added = add_batch(log, entry, chunk); !added) return added;
             if (progress_.is_due())
                 progress_.draw(index, saved_.partitions, count_text(outcome_.count, "record"));

@@ -3,6 +3,7 @@
 #include "edge/kafka/cluster/listing.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
+#include "port/co_try.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -158,16 +159,15 @@ struct Selection {
 // The references must outlive the task.
 port::Task<Result<Selection>> select_partitions(
     Exchange& exchange, const std::optional<std::vector<kafka::NamedPartitions>>& named) {
-    const auto all = co_await ask_topics<std::vector<edge::TopicPtr>>(
-        exchange.parts, [](auto& topics, auto done) { topics.list(std::move(done)); });
-    if (!all) co_return std::unexpected(all.error());
+    const auto all = CO_TRY(co_await ask_topics<std::vector<edge::TopicPtr>>(
+        exchange.parts, [](auto& topics, auto done) { topics.list(std::move(done)); }));
     std::map<std::string_view, std::set<int32_t>> wanted;
     for (size_t i = 0; named && i < named->size(); ++i)
         wanted[(*named)[i].name].insert((*named)[i].partitions.begin(),
                                         (*named)[i].partitions.end());
     Selection selection;
     const bool sees_all = exchange.allows(Action::ListAllNames);
-    for (const edge::TopicPtr& topic : *all) {
+    for (const edge::TopicPtr& topic : all) {
         if ((named && !wanted.contains(topic->name)) || !(sees_all || exchange.sees(topic->name)))
             continue;
         selection.topics.push_back(topic);
@@ -189,14 +189,13 @@ port::Task<Result<std::vector<kafka::describe_log_dirs::Topic>>> weigh_own_parti
              int32_t index : selection.partitions[i])
             if (std::ranges::count(placement.of(topic, index).replicas.all, parts.brokers.own_id()))
                 look.items.push_back({{topic.name, index}});
-    const auto positions = co_await ask_topics<std::vector<topic::Position>>(
-        parts, [&](auto& list, auto done) { list.look(selection.topics, look, std::move(done)); });
-    if (!positions) co_return std::unexpected(positions.error());
+    const auto positions = CO_TRY(co_await ask_topics<std::vector<topic::Position>>(
+        parts, [&](auto& list, auto done) { list.look(selection.topics, look, std::move(done)); }));
     std::vector<kafka::describe_log_dirs::Topic> topics;
     for (size_t i = 0; i < look.items.size(); ++i) {
         const auto& [name, index] = look.items[i].partition;
         if (topics.empty() || topics.back().name != name) topics.push_back({name});
-        topics.back().partitions.push_back({index, static_cast<int64_t>((*positions)[i].bytes)});
+        topics.back().partitions.push_back({index, static_cast<int64_t>(positions[i].bytes)});
     }
     co_return topics;
 }

@@ -2,6 +2,7 @@
 
 #include "core/store/evaluation.h"
 #include "edge/kafka/cluster/listing.h"
+#include "port/co_try.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -125,9 +126,8 @@ bool is_of_cluster(Code code) {
 }
 
 port::Task<Coded<bool>> is_coordinator(Exchange& exchange) {
-    const auto coordinator = co_await find_coordinator(exchange);
-    if (!coordinator) co_return std::unexpected(coordinator.error());
-    co_return coordinator->id == exchange.parts.brokers.own_id();
+    const auto coordinator = CO_TRY(co_await find_coordinator(exchange));
+    co_return coordinator.id == exchange.parts.brokers.own_id();
 }
 
 Code refuse_by_setting(Exchange& exchange, Code code, std::string_view what,
@@ -149,8 +149,7 @@ bool may_use_transactions(Exchange& exchange, std::string_view transactional_id)
 
 // The Locate call creates @consumers if necessary, and makes the router find its leader.
 port::Task<Coded<Broker>> find_coordinator(Exchange& exchange) {
-    const auto located = co_await consult(exchange, consumer::Locate());
-    if (!located) co_return std::unexpected(located.error());
+    CO_TRY(co_await consult(exchange, consumer::Locate()));
     const std::vector<Broker> all = co_await exchange.parts.brokers.list();
     co_return Brokers::serving(
         all, edge::topics_of(exchange.parts.gateway).leader_of(kv::Facet::Consumers));

@@ -5,6 +5,7 @@
 #include "edge/kafka/handlers.h"
 #include "facet/consumer/epochs/calls.h"
 #include "facet/consumer/epochs/embedded.h"
+#include "port/co_try.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
@@ -78,21 +79,20 @@ described::Group shown_group(Exchange& exchange, const epochs::Description& foun
 }  // namespace
 
 port::Task<Coded<consumer::GroupView>> view_as_classic(Exchange& exchange, std::string name) {
-    const auto found = co_await inspect_group(exchange, name);
-    if (!found) co_return std::unexpected(found.error());
+    const auto found = CO_TRY(co_await inspect_group(exchange, name));
     consumer::GroupView view{
         .name = name,
-        .phase = classic_phase_for(found->phase),
-        .generation = found->epoch,
+        .phase = classic_phase_for(found.phase),
+        .generation = found.epoch,
         .protocol_type = std::string(consumer::kConsumerProtocolType),
-        .protocol = std::string(epochs::kAssignorNames[std::to_underlying(found->assignor)]),
-        .member_count = found->members.size()};
+        .protocol = std::string(epochs::kAssignorNames[std::to_underlying(found.assignor)]),
+        .member_count = found.members.size()};
     std::vector<Bytes> subscriptions;
-    subscriptions.reserve(found->subscriptions.size());
-    for (const epochs::SubscriptionView& subscription : found->subscriptions)
+    subscriptions.reserve(found.subscriptions.size());
+    for (const epochs::SubscriptionView& subscription : found.subscriptions)
         subscriptions.push_back(epochs::write_subscription(subscription.names));
-    const epochs::TopicNames names(found->topics);
-    for (const epochs::ConsumerView& one : found->members)
+    const epochs::TopicNames names(found.topics);
+    for (const epochs::ConsumerView& one : found.members)
         view.members.push_back({one.id, one.instance, one.client, one.host,
                                 subscriptions.at(one.subscription),
                                 epochs::write_assignment(names.of(one.assigned))});

@@ -5,6 +5,7 @@
 #include "edge/kafka/exchange.h"
 #include "edge/kafka/handlers.h"
 #include "facet/consumer/epochs/calls.h"
+#include "port/co_try.h"
 #include "proto/regex/pattern.h"
 #include "wire/errors/kinds.h"
 
@@ -82,16 +83,15 @@ port::Task<Coded<consumer::Generation>> join_group(Exchange& exchange, consumer:
     if (bytes > consumer::kGroupBytesMax) co_return std::unexpected(Code::GroupMaxSizeReached);
     MemberWait wait(exchange, join.sender.group);
     for (;;) {
-        const auto admission = co_await consult(exchange, join);
-        if (!admission) co_return std::unexpected(admission.error());
-        join.sender.member = admission->member;
-        if (admission->must_repeat) co_return std::unexpected(Code::MemberIdRequired);
+        const auto admission = CO_TRY(co_await consult(exchange, join));
+        join.sender.member = admission.member;
+        if (admission.must_repeat) co_return std::unexpected(Code::MemberIdRequired);
         const consumer::AwaitJoin question{join.sender};
         auto generation = co_await wait.settle(question, join.session_ms);
-        const bool must_not_assign = generation && !admission->shown_leader.empty();
+        const bool must_not_assign = generation && !admission.shown_leader.empty();
         skips_assignment = must_not_assign && exchange.version >= 9;
         if (must_not_assign && !skips_assignment) {
-            generation->leader = admission->shown_leader;
+            generation->leader = admission.shown_leader;
             generation->members.clear();
         }
         if (code_in(generation) != Code::RebalanceInProgress || exchange.line->is_gone)
@@ -110,8 +110,7 @@ port::Task<Coded<consumer::Assignment>> sync_group(Exchange& exchange, consumer:
         if (!first) co_return first;
         if (!first->is_leader) co_return co_await wait.settle(question, first->session_ms);
     }
-    const auto assigned = co_await consult(exchange, std::move(assign));
-    if (!assigned) co_return std::unexpected(assigned.error());
+    CO_TRY(co_await consult(exchange, std::move(assign)));
     co_return co_await wait.settle(question, consumer::kSessionMsMin);
 }
 
