@@ -52,9 +52,8 @@ void print_event(const admin::AuditEvent& event) {
 }
 
 int run_audit(Invocation& call) {
-    const auto body = call.ask();
-    if (!body) return body.error();
-    auto all = admin::from_text<admin::AuditEvents>(*body);
+    const auto body = TRY_OR_EXIT(call.ask());
+    auto all = admin::from_text<admin::AuditEvents>(body);
     const auto replies =
         call.ask_every_node(call.arguments, all.events.empty() ? 0 : all.events.front().node);
     if (replies.empty()) call.caller.tell("the other nodes are unknown, and were not asked");

@@ -64,9 +64,8 @@ int run_settings(Invocation& call) {
         values["value"] = values["name"].substr(at + 1);
         values["name"].resize(at);
     }
-    const auto body = call.ask();
-    if (!body) return body.error();
-    const auto stored = admin::from_text<admin::Settings>(*body);
+    const auto body = TRY_OR_EXIT(call.ask());
+    const auto stored = admin::from_text<admin::Settings>(body);
     const SettingsReport report{stored.settings, unused_settings(call, stored.generation)};
     if (call.caller.json) {
         print_json(admin::to_json(report));

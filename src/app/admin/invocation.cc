@@ -62,14 +62,13 @@ std::optional<int> convert_sizes(const std::vector<Parameter>& parameters, Invoc
 }
 
 int ask_and_print(const Operation& operation, Invocation& call) {
-    const auto body = call.ask();
-    if (!body) return body.error();
-    const json::Value reply = json::parse_or_null(*body);
+    const auto body = TRY_OR_EXIT(call.ask());
+    const json::Value reply = json::parse_or_null(body);
     if (reply.kind == json::Value::Kind::Null)
         return call.caller.fail(kFailed, call.address().describe() +
                                              " did not answer with JSON. Check that it is a node");
     if (call.caller.json)
-        std::fputs(body->c_str(), stdout);
+        std::fputs(body.c_str(), stdout);
     else if (operation.print)
         operation.print(reply, call.arguments);
     else
@@ -119,9 +118,8 @@ int run_admin(const AdminOptions& options) {
     const Caller caller{command.name.c_str(), numbers ? "--node-address" : "--node", options.json};
     if (command.makes_profile) allow_new_profile();
     if (command.makes_profile && operation.name == "authority") tls::accept_expired_authority();
-    const auto address = door_of(options.address, caller);
-    if (!address) return address.error();
-    Invocation call(options, caller, *address);
+    const auto address = TRY_OR_EXIT(door_of(options.address, caller));
+    Invocation call(options, caller, address);
     const std::vector<Parameter> parameters = command.parameters_of(operation);
     call.arguments.values["op"] = operation.name;
     for (const Parameter& parameter : parameters)

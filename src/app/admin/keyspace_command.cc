@@ -387,12 +387,11 @@ int run_dry(Invocation& call) {
     query.values["op"] = "plan";
     for (const char* local : {"dry_run", "no_wait", "timeout"})
         query.values.erase(local);
-    const auto body = call.ask(query);
-    if (!body) return body.error();
-    const auto plan = admin::from_text<admin::KeyspacePlan>(*body);
+    const auto body = TRY_OR_EXIT(call.ask(query));
+    const auto plan = admin::from_text<admin::KeyspacePlan>(body);
     if (!plan.copies)
         return call.caller.fail(kRefused, "that node does not know --dry-run. Upgrade it first");
-    std::fputs(call.caller.json ? body->c_str() : text_of(plan).c_str(), stdout);
+    std::fputs(call.caller.json ? body.c_str() : text_of(plan).c_str(), stdout);
     return kDone;
 }
 
@@ -411,7 +410,7 @@ public:
         if (call_.arguments.flag("dry_run"))
             return op_ == "drop" ? run_check(call_, {"name", "force", "break_object_locks"})
                                  : run_dry(call_);
-        if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
+        TRY_OR_EXIT(call_.learn_nodes());
         const auto answer = call_.submit();
         if (!answer)
             return caller.fail(kFailed, "it is unknown whether the request was accepted" + see);

@@ -103,7 +103,7 @@ public:
     int run() {
         const Caller& caller = call_.caller;
         if (call_.arguments.flag("dry_run")) return run_check(call_, {"node", "force"});
-        if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
+        TRY_OR_EXIT(call_.learn_nodes());
         const auto answer = call_.submit();
         if (!answer)
             return caller.fail(kFailed,

@@ -214,7 +214,7 @@ std::optional<GroupMembers> members_of(Invocation& call, const std::string& name
 
 // If the keyspace has partitions, applies the change to each of them in turn.
 int run_replica_change(Invocation& call) {
-    if (const auto learnt = call.learn_nodes(); !learnt) return learnt.error();
+    TRY_OR_EXIT(call.learn_nodes());
     const std::string keyspace = call.arguments.text("keyspace");
     const auto own = members_of(call, keyspace);
     if (!own || !own->partitions) return ReplicaRun(call, false).run();

@@ -59,10 +59,9 @@ void print_versions(const json::Value& reply, const Arguments&) {
 
 int run_finalize(Invocation& call) {
     if (call.arguments.flag("dry_run")) return run_check(call, {"force"});
-    const auto body = call.ask();
-    if (!body) return body.error();
-    call.caller.json ? void(std::fputs(body->c_str(), stdout))
-                     : print_versions(json::parse_or_null(*body), call.arguments);
+    const auto body = TRY_OR_EXIT(call.ask());
+    call.caller.json ? void(std::fputs(body.c_str(), stdout))
+                     : print_versions(json::parse_or_null(body), call.arguments);
     return kDone;
 }
 

@@ -63,14 +63,13 @@ public:
     explicit VerifyRun(Invocation& call) : call_(call) {}
 
     int run() {
-        if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
+        TRY_OR_EXIT(call_.learn_nodes());
         Arguments query{{{"id", call_.arguments.text("id")}}};
         // Starts again if the node has restarted, because a restart loses the running verification.
         for (int starts = 0; starts < kVerifyStartsMax; ++starts) {
             if (!call_.arguments.has("id")) {
-                const auto id = start();
-                if (!id) return id.error();
-                query.values["id"] = std::to_string(*id);
+                const auto id = TRY_OR_EXIT(start());
+                query.values["id"] = std::to_string(id);
             }
             const Invocation::Pace pace{.pause = milliseconds(100),
                                         .endless = call_.arguments.number("timeout") == 0u};

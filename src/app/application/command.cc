@@ -101,9 +101,8 @@ void tell_about(const json::Value& reply) {
 int run_with_variables(Invocation& call) {
     const std::string given_host = call.arguments.text("host");
     if (given_host.empty()) call.arguments.values["host"] = call.address().host;
-    const auto body = call.ask();
-    if (!body) return body.error();
-    const json::Value reply = json::parse_or_null(*body);
+    const auto body = TRY_OR_EXIT(call.ask());
+    const json::Value reply = json::parse_or_null(body);
     // The old secrets no longer work, so the new ones are printed before the wait for PostgreSQL.
     json::Object all;
     const auto add = [&](const std::string& name, const std::string& value) {
@@ -165,20 +164,19 @@ int finish_dry_run(const Invocation& call, const application::Plan& plan,
 }
 
 int run_creation(Invocation& call) {
-    auto plan = ask_for_plan(call);
-    if (!plan) return plan.error();
+    auto plan = TRY_OR_EXIT(ask_for_plan(call));
     // With --json, only one of two refusals may print a document.
     Caller caller = call.caller;
-    caller.json &= plan->obstacles.empty();
+    caller.json &= plan.obstacles.empty();
     const auto checked = check_sql(call, true, caller);
-    if (!plan->obstacles.empty())
-        return call.caller.fail(kRefused, application::refusal_of(plan->obstacles));
+    if (!plan.obstacles.empty())
+        return call.caller.fail(kRefused, application::refusal_of(plan.obstacles));
     if (!checked) return checked.error();
     if (!call.arguments.flag("dry_run")) return run_with_variables(call);
-    return finish_dry_run(call, *plan,
+    return finish_dry_run(call, plan,
                           "this creates the application " + call.arguments.text("name") +
                               (wants_sql(call.arguments) ? " with a PostgreSQL database." : ".") +
-                              lines_of_grants(" These rights apply to its data:", plan->grants));
+                              lines_of_grants(" These rights apply to its data:", plan.grants));
 }
 
 int run_renewal(Invocation& call) {
@@ -238,13 +236,12 @@ int delete_until_done(Invocation& call) {
     using Clock = std::chrono::steady_clock;
     constexpr Duration kPatience = seconds(60), kPause = milliseconds(250);
     for (auto progressed = Clock::now();; std::this_thread::sleep_for(kPause)) {
-        const auto body = call.ask();
-        if (!body) return body.error();
-        const json::Value reply = json::parse_or_null(*body);
+        const auto body = TRY_OR_EXIT(call.ask());
+        const json::Value reply = json::parse_or_null(body);
         if (reply.boolean("done")) {
             const std::string revoked =
                 lines_of_grants(" These rights are revoked:", texts_in(reply, "revoked"));
-            call.caller.json ? void(std::fputs(body->c_str(), stdout))
+            call.caller.json ? void(std::fputs(body.c_str(), stdout))
                              : void(std::printf("The application %s is deleted.%s\n",
                                                 reply.string("name").c_str(), revoked.c_str()));
             return kDone;
@@ -278,29 +275,27 @@ int delete_with_sql(Invocation& call) {
 
 int run_deletion(Invocation& call) {
     const std::string name = call.arguments.text("name");
-    const auto listed = call.ask(Arguments{{{"name", name}}});
-    if (!listed) return listed.error();
-    const json::Value reply = json::parse_or_null(*listed);
+    const auto listed = TRY_OR_EXIT(call.ask(Arguments{{{"name", name}}}));
+    const json::Value reply = json::parse_or_null(listed);
     if (reply.array("applications").size() != 1)
         return call.caller.fail(kUsage, "give the name of one application");
     const json::Value& row = reply.array("applications").front();
     const bool has_sql = row.boolean("sql");
-    auto plan = ask_for_plan(call);
-    if (!plan) return plan.error();
+    auto plan = TRY_OR_EXIT(ask_for_plan(call));
     if (has_sql) {
-        const auto more = sql::obstacles_for_application(sql_options_of(call), call.caller);
-        if (!more) return more.error();
-        plan->obstacles.insert(plan->obstacles.end(), more->begin(), more->end());
+        const auto more =
+            TRY_OR_EXIT(sql::obstacles_for_application(sql_options_of(call), call.caller));
+        plan.obstacles.insert(plan.obstacles.end(), more.begin(), more.end());
     }
-    if (!plan->obstacles.empty())
-        return call.caller.fail(kRefused, application::refusal_of(plan->obstacles));
-    if (call.arguments.flag("keep_grants")) plan->grants.clear();
+    if (!plan.obstacles.empty())
+        return call.caller.fail(kRefused, application::refusal_of(plan.obstacles));
+    if (call.arguments.flag("keep_grants")) plan.grants.clear();
     const std::string effect = "this deletes the application " + name + " with " +
                                what_is_deleted(row) +
                                (has_sql ? ", and its PostgreSQL database" : "");
     const std::string grants = lines_of_grants(
-        "\nUnless you add --keep-grants, it also revokes these rights:", plan->grants);
-    if (call.arguments.flag("dry_run")) return finish_dry_run(call, *plan, effect + "." + grants);
+        "\nUnless you add --keep-grants, it also revokes these rights:", plan.grants);
+    if (call.arguments.flag("dry_run")) return finish_dry_run(call, plan, effect + "." + grants);
     if (!call.arguments.flag("yes"))
         return call.caller.fail(kRefused, effect + "; to do so, add --yes" + grants);
     call.arguments.values["checked"] = "1";

@@ -225,7 +225,7 @@ int run_schedule(Invocation& call) {
         if (!passphrase) return print_error(call.caller, passphrase.error());
         // The header fixes the passphrase of a store, so a refused order must not write one.
         call.arguments.values["check"] = passphrase->empty() ? "unencrypted" : "encrypted";
-        if (const auto accepted = call.ask(); !accepted) return accepted.error();
+        TRY_OR_EXIT(call.ask());
         call.arguments.values.erase("check");
         const auto ticket = make_ticket(call.arguments.text("store"), *passphrase, kHeaderTime);
         if (!ticket) return print_error(call.caller, ticket.error());
@@ -235,21 +235,19 @@ int run_schedule(Invocation& call) {
              {warning_of_expiry(store.remote), warning_of_versions(store.target, kHeaderTime)})
             if (!warning.empty()) call.caller.tell("warning: " + warning);
     }
-    const auto body = call.ask();
-    if (!body) return body.error();
+    const auto body = TRY_OR_EXIT(call.ask());
     if (call.caller.json)
-        std::fputs(body->c_str(), stdout);
+        std::fputs(body.c_str(), stdout);
     else
-        print_schedule(admin::from_text<BackupStatus>(*body), has_store);
+        print_schedule(admin::from_text<BackupStatus>(body), has_store);
     return kDone;
 }
 
 int run_backup_now(Invocation& call) {
-    if (const auto learnt = call.learn_nodes(); !learnt) return learnt.error();
-    const auto body = call.ask();
-    if (!body) return body.error();
+    TRY_OR_EXIT(call.learn_nodes());
+    const auto body = TRY_OR_EXIT(call.ask());
     if (call.arguments.flag("no_wait")) return call.finish("The backup is requested.");
-    const uint64_t request = admin::from_text<BackupStatus>(*body).request;
+    const uint64_t request = admin::from_text<BackupStatus>(body).request;
     std::set<std::string> told;  // the uploads that fail take turns
     const auto judge = [&](const json::Value& reply) -> std::optional<int> {
         const auto status = admin::from_json<BackupStatus>(reply);

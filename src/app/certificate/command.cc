@@ -276,10 +276,9 @@ const char* outcome_of_certificate(const std::string& op) {
 int run_certificate_change(Invocation& call) {
     if (const auto read = read_local_inputs(call.arguments); !read)
         return call.caller.fail(kUsage, read.error().context);
-    const auto body = call.ask();
-    if (!body) return body.error();
+    const auto body = TRY_OR_EXIT(call.ask());
     if (call.caller.json)
-        std::fputs(body->c_str(), stdout);
+        std::fputs(body.c_str(), stdout);
     else
         std::puts(outcome_of_certificate(call.arguments.op()));
     return kDone;

@@ -19,50 +19,46 @@ public:
         : options_(options), caller_(caller), doors_(std::move(doors)) {}
 
     int get() {
-        const auto answer = ask_read(doors_, {"GET", options_.key}, caller_);
-        if (!answer) return answer.error();
-        if (answer->is_error()) return refused(*answer);
+        const auto answer = TRY_OR_EXIT(ask_read(doors_, {"GET", options_.key}, caller_));
+        if (answer.is_error()) return refused(answer);
         if (options_.json) {
-            json::Object found = key_field().add("found", !answer->is_null());
-            if (!answer->is_null()) found.merge(bytes_field("value", answer->text.view()));
+            json::Object found = key_field().add("found", !answer.is_null());
+            if (!answer.is_null()) found.merge(bytes_field("value", answer.text.view()));
             print_json(found);
-        } else if (!answer->is_null()) {
-            const auto text = answer->text.view();
+        } else if (!answer.is_null()) {
+            const auto text = answer.text.view();
             std::fwrite(text.data(), 1, text.size(), stdout);
             if (!options_.raw) std::putchar('\n');
         }
-        if (!answer->is_null()) return kDone;
+        if (!answer.is_null()) return kDone;
         caller_.tell(shown(options_.key) + " does not exist");
         return kCheckFailed;
     }
 
     int put() {
-        const auto value = value_to_put();
-        if (!value) return value.error();
-        RespClient::Command command = {"SET", options_.key, *value};
+        const auto value = TRY_OR_EXIT(value_to_put());
+        RespClient::Command command = {"SET", options_.key, value};
         if (options_.ttl_s > 0)
             command.insert(command.end(),
                            {"PX", std::to_string(std::llround(options_.ttl_s * 1000))});
         if (options_.if_absent) command.emplace_back("NX");
         if (options_.if_present) command.emplace_back("XX");
-        const auto answer = ask_write(command);
-        if (!answer) return answer.error();
-        if (answer->is_error()) return refused(*answer);
+        const auto answer = TRY_OR_EXIT(ask_write(command));
+        if (answer.is_error()) return refused(answer);
         if (options_.json)
-            print_json(key_field().add("done", !answer->is_null()));
-        else if (!answer->is_null())
+            print_json(key_field().add("done", !answer.is_null()));
+        else if (!answer.is_null())
             std::puts("OK");
-        if (!answer->is_null()) return kDone;
+        if (!answer.is_null()) return kDone;
         caller_.tell(shown(options_.key) + (options_.if_absent ? " exists" : " does not exist") +
                      ", so nothing was done");
         return kCheckFailed;
     }
 
     int del() {
-        const auto answer = ask_write({"DEL", options_.key});
-        if (!answer) return answer.error();
-        if (answer->is_error()) return refused(*answer);
-        const auto deleted = static_cast<long long>(answer->integer);
+        const auto answer = TRY_OR_EXIT(ask_write({"DEL", options_.key}));
+        if (answer.is_error()) return refused(answer);
+        const auto deleted = static_cast<long long>(answer.integer);
         if (options_.json)
             print_json(key_field().add("deleted", deleted));
         else
@@ -144,10 +140,9 @@ private:
 int run_kv(const KvOptions& options) {
     const std::string name = "kv " + options.op;
     const Caller caller{name.c_str(), "--node", options.json};
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    if (options.op == "watch") return run_watch(options, caller, std::move(*doors));
-    Kv kv(options, caller, std::move(*doors));
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    if (options.op == "watch") return run_watch(options, caller, std::move(doors));
+    Kv kv(options, caller, std::move(doors));
     if (options.op == "get") return kv.get();
     if (options.op == "put") return kv.put();
     if (options.op == "del") return kv.del();

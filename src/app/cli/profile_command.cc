@@ -27,9 +27,8 @@ int save_profile(const ProfileOptions& options, const std::string& path, const C
     if (const auto free = expect_no_profile(path); !free)
         return caller.fail(kRefused, free.error().context);
     allow_new_profile();
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    if (const auto entered = doors->enter(); !entered) return entered.error();
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    TRY_OR_EXIT(doors.enter());
     const auto profile = profile_of_login(options.access.nodes);
     if (!profile) return caller.fail(kUsage, profile.error().context);
     const auto written = write_profile(path, *profile);

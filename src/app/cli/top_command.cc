@@ -233,15 +233,13 @@ int show(Photographer& photographer, const TopOptions& options, const Caller& ca
 
 int run_top(const TopOptions& options) {
     const Caller caller{"top", "--node", options.json};
-    auto address = door_of(options.address, caller);
-    if (!address) return address.error();
+    auto address = TRY_OR_EXIT(door_of(options.address, caller));
     // A password is asked for now, before the picture takes the terminal.
-    if (const auto answer = http_ask(*address, "GET", "/status", seconds(2));
+    if (const auto answer = http_ask(address, "GET", "/status", seconds(2));
         answer && denies_access(*answer))
         return failed(*answer, caller);
-    const auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    Photographer photographer(std::move(*address), doors->access());
+    const auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    Photographer photographer(std::move(address), doors.access());
     if (options.once) return print_once(photographer, options, caller);
     struct sigaction end{};
     end.sa_handler = on_end;

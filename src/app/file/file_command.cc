@@ -378,10 +378,9 @@ std::string as_folder(const std::string& path) { return path.ends_with('/') ? pa
 int run_file(const FileOptions& options) {
     const std::string command = "file " + options.op;
     const Caller caller{command.c_str(), "--node", options.json};
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    if (const auto entered = doors->enter(); !entered) return entered.error();
-    FileClient client(*doors);
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    TRY_OR_EXIT(doors.enter());
+    FileClient client(doors);
     const auto run = options.op == "put"           ? put_files
                      : options.op == "get"         ? get_files
                      : options.op == "ls"          ? list_files

@@ -259,9 +259,8 @@ private:
             words.insert(words.end(), {"COUNT", std::to_string(count)});
             if (!page.string("next").empty())
                 words.insert(words.end(), {"AFTER", page.string("next")});
-            const Replied reply = ask(words);
-            if (!reply) return reply.error();
-            page = json::parse_or_null(reply->text.view());
+            const auto reply = TRY_OR_EXIT(ask(words));
+            page = json::parse_or_null(reply.text.view());
             runs.insert(runs.end(), page["runs"].items.begin(), page["runs"].items.end());
         } while (!page.string("next").empty() && runs.size() < options_.limit);
         const bool has_more = !page.string("next").empty();

@@ -236,12 +236,11 @@ private:
 // Returns the exit code of the program, or kCheckFailed if the lock was lost or not free in time.
 int run_under_lock(const LockRunOptions& options) {
     const Caller caller{options.elects ? "elect run" : "lock run", "--node", options.json};
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    if (const auto entered = doors->enter(); !entered) return entered.error();
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    TRY_OR_EXIT(doors.enter());
     for (const int number : kPassedOn)
         catch_signal(number);
-    return LockRun(options, caller, *doors).run();
+    return LockRun(options, caller, doors).run();
 }
 
 LockRunOptions& as_lock_run(cli::Command& op, const char* name_help) {

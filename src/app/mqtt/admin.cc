@@ -145,12 +145,11 @@ int run_bridge_change(Invocation& call) {
     const bool adds = call.arguments.op() == "bridge-add";
     if (const auto filled = adds ? fill_bridge_request(call.arguments) : Result<>(); !filled)
         return call.caller.fail(kUsage, filled.error().context);
-    const auto body = call.ask();
-    if (!body) return body.error();
-    if (!json::parse_or_null(*body).boolean("changed"))
+    const auto body = TRY_OR_EXIT(call.ask());
+    if (!json::parse_or_null(body).boolean("changed"))
         return call.caller.fail(kCheckFailed, "there is no such bridge");
     if (call.caller.json)
-        std::fputs(body->c_str(), stdout);
+        std::fputs(body.c_str(), stdout);
     else
         std::puts(adds
                       ? "Stored the bridge. See whether it connects with asterias mqtt bridge list."
@@ -335,13 +334,12 @@ void print_mqtt(const json::Value& reply, const Arguments& arguments) {
 }
 
 int run_mqtt_change(Invocation& call) {
-    const auto body = call.ask();
-    if (!body) return body.error();
+    const auto body = TRY_OR_EXIT(call.ask());
     const std::string op = call.arguments.op(), subject = op == "delete" ? "session" : "feed";
-    if (op != "feed" && !json::parse_or_null(*body).boolean("changed"))
+    if (op != "feed" && !json::parse_or_null(body).boolean("changed"))
         return call.caller.fail(kCheckFailed, "there is no such " + subject);
     if (call.caller.json)
-        std::fputs(body->c_str(), stdout);
+        std::fputs(body.c_str(), stdout);
     else if (op == "feed")
         std::puts("The feed takes the messages from now on. See it with asterias mqtt list.");
     else

@@ -140,13 +140,12 @@ int print_queued(const HttpAnswer& answer, const CallOptions& options, const Cal
 
 // Waits with several short requests, because a node limits the duration of one request.
 int fetch_result(const CallOptions& options, const Caller& caller) {
-    const auto door = door_of(options.access.nodes, caller);
-    if (!door) return door.error();
+    const auto door = TRY_OR_EXIT(door_of(options.access.nodes, caller));
     const std::string target = "/v1/flows/result?name=" + percent_encoded(options.name) +
                                "&id=" + percent_encoded(options.result) + "&wait_ms=";
     for (Duration left = duration_of(options.timeout_s); left > Duration(); left -= kResultSlice) {
         const Duration slice = std::min(left, kResultSlice);
-        const auto answer = http_ask(*door, "GET", target + std::to_string(slice / milliseconds(1)),
+        const auto answer = http_ask(door, "GET", target + std::to_string(slice / milliseconds(1)),
                                      slice + kBeyondCall);
         if (!answer) return unreachable(answer.error(), caller);
         if (answer->header("asterias-pending")) continue;
@@ -173,10 +172,9 @@ int run_call(const CallOptions& options) {
         return caller.fail(kUsage, "the body is longer than 64 MiB (cli-call-bytes-max)");
     auto headers = call_headers_of(options, *body);
     if (!headers) return caller.fail(kUsage, headers.error().context);
-    const auto door = door_of(options.access.nodes, caller);
-    if (!door) return door.error();
+    const auto door = TRY_OR_EXIT(door_of(options.access.nodes, caller));
     HttpPassage passage{std::move(*headers)};
-    const auto answer = http_ask(*door, *method, call_target_of(options),
+    const auto answer = http_ask(door, *method, call_target_of(options),
                                  duration_of(options.timeout_s) + kBeyondCall, *body, &passage);
     if (!answer)
         return passage.was_sent ? may_have_run(caller, answer.error().context)

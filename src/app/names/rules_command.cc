@@ -470,9 +470,8 @@ int run_rules(const RuleOptions& options) {
             kUsage,
             "nothing was changed, because the input has no rule. To remove all rules, "
             "name /dev/null as the file");
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    auto client = doors->enter();
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    auto client = doors.enter();
     return client ? RuleCommand(options, caller, std::move(*client)).run(*file) : client.error();
 }
 

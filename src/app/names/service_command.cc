@@ -92,10 +92,9 @@ public:
         : options_(options), caller_(caller), doors_(std::move(doors)) {}
 
     int run() {
-        auto client = doors_.enter();
-        if (!client) return client.error();
+        auto client = TRY_OR_EXIT(doors_.enter());
         if (options_.op == "watch") return watch();
-        return options_.op == "list" || options_.op == "find" ? search() : change(*client);
+        return options_.op == "list" || options_.op == "find" ? search() : change(client);
     }
 
 private:
@@ -106,22 +105,21 @@ private:
     int change(RespClient& client) const {
         const auto words = change_of(options_);
         if (!words) return caller_.fail(kUsage, words.error().context);
-        const Replied answer = checked(client.call(*words), Effect::Changes, caller_);
-        if (!answer) return answer.error();
+        const auto answer = TRY_OR_EXIT(checked(client.call(*words), Effect::Changes, caller_));
         const std::string& op = options_.op;
         const bool adds = op == "register" || op == "link", has_id = op.ends_with("register");
         const std::string what =
             has_id ? "instance " + (*words)[2] + " of " + (*words)[1] : "link " + (*words)[1];
-        if (!adds && answer->integer == 0) return caller_.fail(kCheckFailed, "there is no " + what);
+        if (!adds && answer.integer == 0) return caller_.fail(kCheckFailed, "there is no " + what);
         json::Object told = json::Object().add("name", (*words)[1]);
         if (has_id) told.add("id", (*words)[2]);
         if (options_.json)
-            print_json(told.add(adds ? "new" : "removed", answer->integer == 1));
+            print_json(told.add(adds ? "new" : "removed", answer.integer == 1));
         else
             std::printf("%s the %s.\n",
-                        !adds             ? "Removed"
-                        : answer->integer ? "Added"
-                                          : "Updated",
+                        !adds            ? "Removed"
+                        : answer.integer ? "Added"
+                                         : "Updated",
                         what.c_str());
         return kDone;
     }
@@ -324,13 +322,12 @@ int run_service(const ServiceOptions& options) {
 
 int run_service_stats(const RuleOptions& options) {
     const Caller caller{"service stats", "--node", options.json};
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    if (const auto client = doors->enter(); !client) return client.error();
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    TRY_OR_EXIT(doors.enter());
     std::map<uint64_t, std::future<Result<json::Value>>> asked;
-    for (const auto& [node, address] : redis_ports_around(doors->present(), caller))
+    for (const auto& [node, address] : redis_ports_around(doors.present(), caller))
         asked[node] =
-            std::async(std::launch::async, stats_at, address, doors->access(), options.name);
+            std::async(std::launch::async, stats_at, address, doors.access(), options.name);
     json::Array nodes;
     std::map<std::pair<std::string, uint64_t>, std::vector<std::string>> by_service;
     int code = kDone;

@@ -501,19 +501,17 @@ int run_as_service(const ServiceRunOptions& options) {
     if (!words)
         return caller.fail(words.error().code == Errc::InvalidArgument ? kUsage : kFailed,
                            words.error().context);
-    auto doors = RedisDoors::make(options.instance.access, caller);
-    if (!doors) return doors.error();
-    auto client = doors->enter();
-    if (!client) return client.error();
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.instance.access, caller));
+    auto client = TRY_OR_EXIT(doors.enter());
     ::signal(SIGPIPE, SIG_IGN);  // a program need not read its input
     ::signal(SIGCHLD, SIG_DFL);  // ignoring SIGCHLD would discard the child's exit code
     const sigset_t signals = block_ending_signals();
-    const auto answer = client->call(*words);
+    const auto answer = client.call(*words);
     if (!answer) return caller.fail(kFailed, answer.error().context);
     if (answer->is_error())
         return caller.fail(errors::is(*answer, errors::Err) ? kUsage : exit_code_of(*answer),
                            answer->text.str());
-    Registration registration(caller, *doors, *words, duration_of(options.ttl_s));
+    Registration registration(caller, doors, *words, duration_of(options.ttl_s));
     registration.report(
         "serving", "serving " + (*words)[1] + " at " + registration.address() + "; Ctrl-C ends it");
     return serve_until_signal(server, registration, signals);

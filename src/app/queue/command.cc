@@ -173,10 +173,10 @@ private:
             rows[0].push_back(field.substr(0, field.find("_ms")));
         if (listing.fields.empty()) rows[0] = {"name"};
         const auto read = [this](const QueueWords& words) { return ask(words, Effect::Reads); };
-        const Replied page =
-            listing.cursor ? all_pages(first, listing.cursor, queue::kCountMax, read) : read(first);
-        if (!page) return page.error();
-        for (const resp::Value& item : page->items) {
+        const auto page =
+            TRY_OR_EXIT(listing.cursor ? all_pages(first, listing.cursor, queue::kCountMax, read)
+                                       : read(first));
+        for (const resp::Value& item : page.items) {
             const bool is_name = listing.fields.empty();
             is_name ? all.add(json::Data{item.text.view()}) : all.add(queue_object_in(item));
             rows.emplace_back(is_name, shown(item.text.view()));
@@ -193,24 +193,22 @@ private:
     }
 
     int describe(const QueueWords& words) {
-        const Replied info = ask(words, Effect::Reads);
-        if (!info) return info.error();
+        const auto info = TRY_OR_EXIT(ask(words, Effect::Reads));
         TextRows rows;
-        for (size_t i = 0; i < info->items.size(); i += 2) {
-            const std::string field = info->items[i].text.str();
-            rows.push_back({field == "oldest_ms" ? "oldest" : field, cell_of(*info, field)});
+        for (size_t i = 0; i < info.items.size(); i += 2) {
+            const std::string field = info.items[i].text.str();
+            rows.push_back({field == "oldest_ms" ? "oldest" : field, cell_of(info, field)});
         }
-        options_.json ? print_json(queue_object_in(*info))
+        options_.json ? print_json(queue_object_in(info))
                       : void(std::fputs(table_text(rows).c_str(), stdout));
         return kDone;
     }
 
     int take(const QueueWords& words) {
         client_.set_timeout(milliseconds(number("--wait", 0)) + kBeyondWait);
-        const Replied taken = ask(words, Effect::Changes);
-        if (!taken) return taken.error();
+        const auto taken = TRY_OR_EXIT(ask(words, Effect::Changes));
         QueueWords ack{"queue.ack", name()};
-        for (const api::QueueMessage& message : kv::rows_from_reply<api::QueueMessage>(*taken)) {
+        for (const api::QueueMessage& message : kv::rows_from_reply<api::QueueMessage>(taken)) {
             const std::string& receipt = ack.emplace_back(message.receipt.value_or(Bytes()).str());
             const std::string_view body = message.body.view();
             if (options_.json) continue;
@@ -222,8 +220,8 @@ private:
         }
         if (options_.json)
             print_json(
-                json::Object().add("messages", json::Array::of(taken->items, queue_object_in)));
-        if (taken->items.empty()) {
+                json::Object().add("messages", json::Array::of(taken.items, queue_object_in)));
+        if (taken.items.empty()) {
             caller_.tell("no message is ready in " + shown(name()));
             return kCheckFailed;
         }
@@ -238,9 +236,8 @@ private:
 
     // Moves only as many messages as were ready at first, so it ends even if they fail again.
     int retry() {
-        const Replied info = ask(api::QueueInfo{name()}, Effect::Reads);
-        if (!info) return info.error();
-        const auto details = kv::from_reply<api::QueueDetails>(*info);
+        const auto info = TRY_OR_EXIT(ask(api::QueueInfo{name()}, Effect::Reads));
+        const auto details = kv::from_reply<api::QueueDetails>(info);
         const uint64_t wanted = std::min(details.ready, number("--count", UINT64_MAX));
         const std::string dead = details.dead_letter_queue.value_or(Bytes()).str();
         if (!details.has_dead_letters && !dead.empty() && details.dead > 0)
@@ -359,9 +356,8 @@ int run_queue(const PortOptions& options) {
         return caller.fail(kUsage, "--raw and --json exclude each other");
     const auto words = words_for(options);
     if (!words) return caller.fail(kUsage, words.error().context);
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    auto client = doors->enter();
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    auto client = doors.enter();
     return client ? QueueCommand(options, caller, std::move(*client)).run(*words) : client.error();
 }
 

@@ -98,11 +98,10 @@ std::expected<AgentAnswer, int> follow_transfer(const ShareOptions& options, con
 }
 
 int list_shares(const ShareOptions& options, const Caller& caller) {
-    const auto answer = ask_agent(options.agent, caller, {"shares"});
-    if (!answer) return answer.error();
+    const auto answer = TRY_OR_EXIT(ask_agent(options.agent, caller, {"shares"}));
     std::vector<std::vector<std::string>> rows{
         {"ID", "STATE", "SIZE", "SENT", "PIECES OUT", "PEERS", "PATH"}};
-    for (const json::Value& file : answer->value.array("files")) {
+    for (const json::Value& file : answer.value.array("files")) {
         const uint64_t done = file.number("done_bytes"), bytes = file.number("bytes");
         rows.push_back(
             {file.string("id"), file.string("state"), amount_text(done, done < bytes ? bytes : 0),
@@ -111,7 +110,7 @@ int list_shares(const ShareOptions& options, const Caller& caller) {
              shown(file.string("path") + (file.has("error") ? ": " + file.string("error") : ""))});
     }
     if (options.agent.json)
-        std::puts(answer->text.c_str());
+        std::puts(answer.text.c_str());
     else
         std::fputs(rows.size() > 1 ? table_text(rows).c_str() : "No file is shared.\n", stdout);
     return kDone;
@@ -120,13 +119,12 @@ int list_shares(const ShareOptions& options, const Caller& caller) {
 int stop_sharing(const ShareOptions& options, const Caller& caller) {
     const std::string name =
         file_id_of(options.path).value_or(path_for_agent(options.path).value_or(options.path));
-    const auto answer = ask_agent(options.agent, caller, {"unshare", name});
-    if (!answer) return answer.error();
-    const auto paths = answer->value.array("stopped");
+    const auto answer = TRY_OR_EXIT(ask_agent(options.agent, caller, {"unshare", name}));
+    const auto paths = answer.value.array("stopped");
     if (paths.empty())
         return caller.fail(kCheckFailed, shown(name) + " is not shared; see asterias share --list");
     if (options.agent.json)
-        std::puts(answer->text.c_str());
+        std::puts(answer.text.c_str());
     else
         for (const json::Value& path : paths)
             std::printf("Stopped sharing %s.\n", shown(path.text.view()).c_str());
@@ -136,12 +134,10 @@ int stop_sharing(const ShareOptions& options, const Caller& caller) {
 int copy_object(const ShareOptions& options, const std::string& path) {
     const Caller caller{"share", "--node", options.agent.json};
     // Checks for the agent first, so that the command does not fail after a long download.
-    if (const auto agent = ask_agent(options.agent, caller, {"shares"}); !agent)
-        return agent.error();
-    auto doors = RedisDoors::make(options.cluster, caller);
-    if (!doors) return doors.error();
-    if (const auto entered = doors->enter(); !entered) return entered.error();
-    FileClient client(*doors);
+    TRY_OR_EXIT(ask_agent(options.agent, caller, {"shares"}));
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.cluster, caller));
+    TRY_OR_EXIT(doors.enter());
+    FileClient client(doors);
     FileOptions copy;
     copy.paths = {options.object, path};
     copy.quiet = true;
@@ -171,36 +167,35 @@ void add_share_options(cli::Command& command, ShareOptions& given) {
 int run_peers_put(const ValueOptions& options) {
     const Caller caller{"peers put", "--data", options.agent.json};
     const std::string life = std::to_string(std::llround(options.ttl_s * 1000));
-    const auto answer = ask_agent(options.agent, caller, {"put", options.key, options.value, life});
-    if (!answer) return answer.error();
+    const auto answer =
+        TRY_OR_EXIT(ask_agent(options.agent, caller, {"put", options.key, options.value, life}));
     if (options.agent.json)
-        std::puts(answer->text.c_str());
+        std::puts(answer.text.c_str());
     else
         std::printf("%s on %s.\n", life == "0" ? "Deleted" : "Stored",
-                    count_text(answer->value.number("copies"), "agent").c_str());
-    tell_lookup_cost(options, answer->value);
+                    count_text(answer.value.number("copies"), "agent").c_str());
+    tell_lookup_cost(options, answer.value);
     return kDone;
 }
 
 // Returns kCheckFailed if the key has no value.
 int run_peers_get(const ValueOptions& options) {
     const Caller caller{"peers get", "--data", options.agent.json};
-    const auto answer = ask_agent(options.agent, caller, {"get", options.key});
-    if (!answer) return answer.error();
-    const json::Value& value = answer->value["value"];
+    const auto answer = TRY_OR_EXIT(ask_agent(options.agent, caller, {"get", options.key}));
+    const json::Value& value = answer.value["value"];
     const bool is_found = value.kind != json::Value::Kind::Null;
     const std::string bytes = value.has("base64")
                                   ? json::from_base64(value.string("base64")).value_or("")
                                   : value.text.str();
     if (options.agent.json)
-        std::puts(answer->text.c_str());
+        std::puts(answer.text.c_str());
     else if (!is_found)
         caller.tell("the key " + shown(options.key) + " has no value");
     else if (options.raw)
         std::fwrite(bytes.data(), 1, bytes.size(), stdout);
     else
         std::puts(shown(bytes).c_str());
-    tell_lookup_cost(options, answer->value);
+    tell_lookup_cost(options, answer.value);
     return is_found ? kDone : kCheckFailed;
 }
 
@@ -221,15 +216,14 @@ int run_fetch(const ShareOptions& options) {
         return caller.fail(kUsage, "there is no folder " + shown(folder.native()));
     const char* mode = !fs::exists(*path, error) ? "new" : options.replaces ? "replace" : "keep";
     const auto answer =
-        follow_transfer(options, caller,
-                        {"fetch", *path, std::to_string(options.rate), *id,
-                         std::to_string(std::llround(options.wait_s * 1000)), mode});
-    if (!answer) return answer.error();
-    const uint64_t bytes = answer->value.number("bytes");
-    const uint64_t local = bytes - answer->value.number("received_bytes");
+        TRY_OR_EXIT(follow_transfer(options, caller,
+                                    {"fetch", *path, std::to_string(options.rate), *id,
+                                     std::to_string(std::llround(options.wait_s * 1000)), mode}));
+    const uint64_t bytes = answer.value.number("bytes");
+    const uint64_t local = bytes - answer.value.number("received_bytes");
     const std::string rest = local ? ", of which " + size_text(local) + " were there" : "";
     if (options.agent.json)
-        std::puts(answer->text.c_str());
+        std::puts(answer.text.c_str());
     else if (!options.quiet)
         std::printf("Fetched %s (%s%s).\n", shown(target.native()).c_str(),
                     size_text(bytes).c_str(), rest.c_str());
@@ -250,10 +244,9 @@ int run_share(const ShareOptions& options) {
         if (const int code = copy_object(options, *path); code != kDone) return code;
     if (std::error_code error; !fs::exists(*path, error))
         return caller.fail(kCheckFailed, "there is no file " + shown(*path));
-    const auto answer =
-        follow_transfer(options, caller, {"share", *path, std::to_string(options.rate)});
-    if (!answer) return answer.error();
-    std::puts((options.agent.json ? answer->text : answer->value.string("id")).c_str());
+    const auto answer = TRY_OR_EXIT(
+        follow_transfer(options, caller, {"share", *path, std::to_string(options.rate)}));
+    std::puts((options.agent.json ? answer.text : answer.value.string("id")).c_str());
     return kDone;
 }
 

@@ -312,11 +312,10 @@ int run_site_places(Invocation& call) {
                                         path);
         call.arguments.values["ca"] = std::move(pem);
     }
-    const auto body = call.ask();
-    if (!body) return body.error();
-    const json::Value reply = json::parse_or_null(*body);
+    const auto body = TRY_OR_EXIT(call.ask());
+    const json::Value reply = json::parse_or_null(body);
     if (call.caller.json) {
-        std::fputs(body->c_str(), stdout);
+        std::fputs(body.c_str(), stdout);
     } else if (reply.has("token")) {
         call.caller.tell(
             "at the other site, run asterias init --standby TOKEN. Keep the token "

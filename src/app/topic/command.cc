@@ -162,10 +162,9 @@ int RecordReader::run() {
     for (bool is_first = true, has_waited = false; printed < wanted; is_first = false) {
         const uint64_t first_wait = printed == 0 && !has_waited ? session_.number("--wait", 0) : 0;
         const uint64_t wait_ms = is_first ? 0 : follows ? kFollowWaitMs : first_wait;
-        const Replied reply =
-            next_page(std::min<uint64_t>(wanted - printed, topic_commands::kCountMax), wait_ms);
-        if (!reply) return reply.error();
-        const auto page = kv::from_reply<ReadPage>(*reply);
+        const auto reply = TRY_OR_EXIT(
+            next_page(std::min<uint64_t>(wanted - printed, topic_commands::kCountMax), wait_ms));
+        const auto page = kv::from_reply<ReadPage>(reply);
         has_waited |= wait_ms > 0;
         const auto& found = page.records;
         for (const resp::Value& record : found)
@@ -305,21 +304,20 @@ Result<RespClient::Command> topic_words_for(const PortOptions& options,
 }
 
 int make_topic_change(TopicSession& session, std::string_view verb) {
-    const Replied reply = session.ask(session.words, Effect::Changes);
-    if (!reply) return reply.error();
-    const std::string name = shown(session.text("name")), cursor = reply->text.str();
+    const auto reply = TRY_OR_EXIT(session.ask(session.words, Effect::Changes));
+    const std::string name = shown(session.text("name")), cursor = reply.text.str();
     const std::string group = session.has("group") ? shown(session.text("group")) : "";
     json::Object result = bytes_field("name", session.text("name"));
     std::string sentence = (verb == "alter" ? "Changed the topic " : "Deleted the topic ") + name;
     if (verb == "create") {
-        result.add("new", reply->integer != 0);
+        result.add("new", reply.integer != 0);
         sentence =
-            reply->integer ? "Created the topic " + name : "The topic " + name + " exists already";
+            reply.integer ? "Created the topic " + name : "The topic " + name + " exists already";
     } else if (verb == "forget") {
-        if (reply->integer == 0)
+        if (reply.integer == 0)
             return session.caller.fail(kCheckFailed,
                                        "the group " + group + " has no offsets for " + name);
-        result.add("offsets", reply->integer);
+        result.add("offsets", reply.integer);
         sentence = "Deleted the offsets of " + group + " for " + name;
     } else if (verb == "reset" || verb == "trim") {
         result.add("cursor", cursor);
@@ -445,11 +443,9 @@ int run_topic(const PortOptions& options) {
     if (!position) return caller.fail(kUsage, position.error().context);
     auto words = topic_words_for(options, *position);
     if (!words) return caller.fail(kUsage, words.error().context);
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    auto client = doors->enter();
-    if (!client) return client.error();
-    TopicSession session{options, caller, *doors, std::move(*client), std::move(*words)};
+    auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
+    auto client = TRY_OR_EXIT(doors.enter());
+    TopicSession session{options, caller, doors, std::move(client), std::move(*words)};
     if (verb == "append") return append_records(session);
     if (verb == "read") return read_records(session, *position);
     if (verb == "list") return list_topics(session);
@@ -495,13 +491,12 @@ int append_records(TopicSession& session) {
         if (!read) return session.caller.fail(kUsage, read.error().context);
         has_more = *read;
     }
-    const Replied place = session.ask(session.words, Effect::Changes);
-    if (!place) return place.error();
+    const auto place = TRY_OR_EXIT(session.ask(session.words, Effect::Changes));
     if (session.options.json)
-        print_json(bytes_field("name", session.text("name")).merge(topic_object_in(*place)));
+        print_json(bytes_field("name", session.text("name")).merge(topic_object_in(place)));
     else
         std::printf("Added the record %s to partition %s of %s.\n",
-                    text_in(*place, "offset").c_str(), text_in(*place, "partition").c_str(),
+                    text_in(place, "offset").c_str(), text_in(place, "partition").c_str(),
                     shown(session.text("name")).c_str());
     return kDone;
 }

@@ -3,6 +3,16 @@
 
 #include <span>
 #include <string>
+#include <utility>
+
+// Like TRY, for a function that returns an exit code. The error of `expr` is such a code, and its
+// reason has been printed.
+#define TRY_OR_EXIT(expr)                                    \
+    __extension__({                                          \
+        auto&& step_result_ = (expr);                        \
+        if (!step_result_) return int{step_result_.error()}; \
+        std::move(step_result_).value();                     \
+    })
 
 namespace asterias::app {
 

@@ -127,23 +127,21 @@ int run_peers(const PeersOptions& options) {
     if (options.operation == "new") return print_new_key(caller.json);
     if (options.operation == "send" && options.queue.empty() && options.topic.empty())
         return caller.fail(app::kUsage, "give --queue NAME or --topic NAME");
-    const auto answer = app::ask_agent(options.access, caller, request_of(options));
-    if (!answer) return answer.error();
-    const json::Value& reply = answer->value;
+    const auto answer = TRY_OR_EXIT(app::ask_agent(options.access, caller, request_of(options)));
+    const json::Value& reply = answer.value;
     if (reply.kind == json::Value::Kind::Null && !caller.json)
         return caller.fail(app::kRefused, "the reply is too long for a table. Use --json");
-    std::string document = answer->text;
+    std::string document = answer.text;
     if (!caller.json) std::cout << reply_text(options, reply) << std::flush;
     if (const uint64_t missed = reply.number("unsearched"))
         caller.tell("the index lacks " + app::count_text(missed, "member") +
                     " so far. Ask again in a few seconds, or use --by flood");
     if (options.cost) {
         if (options.by != "index") std::this_thread::sleep_for(kSettleTime);
-        const auto cost =
-            app::ask_agent(options.access, caller, {"cost", reply.string("operation")});
-        if (!cost) return cost.error();
-        document.insert(document.size() - 1, "," + json::quoted("cost") + ":" + cost->text);
-        if (!caller.json) std::cout << cost_text(cost->value);
+        const auto cost = TRY_OR_EXIT(
+            app::ask_agent(options.access, caller, {"cost", reply.string("operation")}));
+        document.insert(document.size() - 1, "," + json::quoted("cost") + ":" + cost.text);
+        if (!caller.json) std::cout << cost_text(cost.value);
     }
     if (caller.json) std::cout << document << '\n';
     return options.operation == "find" && reply.array("members").empty() ? app::kCheckFailed

@@ -464,9 +464,7 @@ int run_agent(const Options& options) {
     const app::Caller caller{"agent", "--node", options.access.json};
     std::optional<app::RedisDoors> doors;
     if (options.has_servers()) {
-        auto made = app::RedisDoors::make(options.servers, caller);
-        if (!made) return made.error();
-        doors.emplace(std::move(*made));
+        doors.emplace(TRY_OR_EXIT(app::RedisDoors::make(options.servers, caller)));
     } else if (options.dns_port != 0) {
         return caller.fail(app::kUsage, "--dns-port needs servers. Name them with --node");
     }

@@ -411,9 +411,7 @@ private:
 Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
     // Check the target first, so that a wrong name is reported even if the cluster is down.
     TRY(open_store(options.target, seconds(options.store_timeout_s)));
-    auto link = Link::open(options.link, caller);
-    if (!link) return link.error();
-    BackupCluster cluster(std::move(*link), options);
+    BackupCluster cluster(TRY_OR_EXIT(Link::open(options.link, caller)), options);
     const auto directory = TRY(BackupDirectory::open(options, caller, BackupDirectory::Use::Add));
     sql::Site site({RetryingLink(cluster.link().doors()), caller}, caller);
     Backup backup(options, caller, cluster, *directory, site);

@@ -178,9 +178,7 @@ private:
 
 int run_bench(const BenchOptions& options) {
     const Caller caller{"bench", "--node", options.json};
-    auto doors = RedisDoors::make(options.access, caller);
-    if (!doors) return doors.error();
-    return Bench(options, caller, std::move(*doors)).run();
+    return Bench(options, caller, TRY_OR_EXIT(RedisDoors::make(options.access, caller))).run();
 }
 
 }  // namespace asterias::app

@@ -331,9 +331,8 @@ int run_import_from_consul(const TransferOptions& options, const AccessOptions& 
                            "nor --replace");
     const auto code = [&]() -> Result<int> {
         ConsulPort from = TRY(source_of(options.file, source));
-        auto link = Link::open(options, caller);
-        if (!link) return link.error();
-        ConsulImport import(std::move(from), TRY(target_of(*link)), compares);
+        auto link = TRY_OR_EXIT(Link::open(options, caller));
+        ConsulImport import(std::move(from), TRY(target_of(link)), compares);
         if (follows) catch_first_stop_signal();
         TRY(import.copy_differences());
         if (follows) TRY(import.follow(caller));

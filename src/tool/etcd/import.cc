@@ -439,9 +439,8 @@ Result<int> compare(EtcdPort& source, EtcdPort& target, bool as_json) {
 Result<int> run(const TransferOptions& options, const AccessOptions& access, EtcdTask task,
                 const Caller& caller) {
     EtcdPort source = TRY(source_of(options, access));
-    auto link = Link::open(options, caller);
-    if (!link) return link.error();
-    EtcdPort target = TRY(target_of(*link, options));
+    auto link = TRY_OR_EXIT(Link::open(options, caller));
+    EtcdPort target = TRY(target_of(link, options));
     if (task == EtcdTask::Compare) return compare(source, target, options.json);
     if (task == EtcdTask::Follow) catch_first_stop_signal();
     Copier copier(source, target, options.replace, task == EtcdTask::Follow);

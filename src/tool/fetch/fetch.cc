@@ -175,9 +175,8 @@ std::unexpected<Error> fetch::not_saved(const Job& job, std::string_view kind) {
 Result<int> restore_one_thing(const RestoreOptions& options, const Caller& caller) {
     const Thing thing = TRY(thing_of(options));
     const auto source = TRY(fetch::open_records(options, caller));
-    auto link = Link::open(options.link, caller);
-    if (!link) return link.error();
-    auto fetched = thing.fetch({*source, *link, thing.name, thing.as, options.dry_run});
+    auto link = TRY_OR_EXIT(Link::open(options.link, caller));
+    auto fetched = thing.fetch({*source, link, thing.name, thing.as, options.dry_run});
     if (!fetched && fetched.error().code == Errc::NotFound)
         return caller.fail(kCheckFailed, fetched.error().context);
     fetch::FetchOutcome outcome = TRY(std::move(fetched));

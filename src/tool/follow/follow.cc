@@ -524,19 +524,18 @@ Result<int> follow_until_stop(Shards& shards, Link& link, const TransferOptions&
 Result<int> import_from_redis(const TransferOptions& options, const SourceOptions& asked,
                               const Caller& caller) {
     auto source = TRY(Source::make(options.file, asked.access, caller));
-    auto link = Link::open(options, caller);
-    if (!link) return link.error();
-    if (TRY(source.cluster_id()) == link->cluster().id)
+    auto link = TRY_OR_EXIT(Link::open(options, caller));
+    if (TRY(source.cluster_id()) == link.cluster().id)
         return fail(Errc::InvalidArgument,
                     source.name() + " is a node of the cluster itself; name the Redis to copy");
     Shards shards = TRY(Shards::of(std::move(source)));
     if (shards.is_cluster())
         caller.tell(shards.name() + " belongs to a Redis Cluster of " +
                     count_text(shards.size(), "shard"));
-    if (asked.compares) return compare(shards, *link, caller);
+    if (asked.compares) return compare(shards, link, caller);
     TRY(name_left_out(shards.primary(0), caller));
-    return asked.follows ? follow_until_stop(shards, *link, options, caller)
-                         : copy_once(shards, *link, options, caller);
+    return asked.follows ? follow_until_stop(shards, link, options, caller)
+                         : copy_once(shards, link, options, caller);
 }
 
 }  // namespace

@@ -220,9 +220,8 @@ int run_job_command(const JobOptions& options) {
     const Caller caller{options.op.c_str(), "--node", options.json};
     auto spec = spec_of(options);
     if (!spec) return caller.fail(kUsage, spec.error().context);
-    auto client = JobClient::make(options.access, caller);
-    if (!client) return client.error();
-    JobCommand command(options, caller, *client);
+    auto client = TRY_OR_EXIT(JobClient::make(options.access, caller));
+    JobCommand command(options, caller, client);
     const Code code = options.op == "run"         ? command.run(std::move(*spec))
                       : options.op == "ps"        ? command.list()
                       : options.op == "logs"      ? command.logs()

@@ -88,9 +88,8 @@ Result<Properties> properties_of(const Job& job, const std::string& url,
 Result<int> import_from_kafka(Job& job, const TransferOptions& options, const AccessOptions& access,
                               bool follows) {
     Properties properties = TRY(properties_of(job, options.file, access));
-    auto link = Link::open(options, job.caller);
-    if (!link) return link.error();
-    Target target(*link);
+    auto link = TRY_OR_EXIT(Link::open(options, job.caller));
+    Target target(link);
     const auto source = TRY(Source::open(properties, job));
     if (job.options.compares) {
         const auto reader = TRY(Reader::open(properties));
@@ -98,9 +97,7 @@ Result<int> import_from_kafka(Job& job, const TransferOptions& options, const Ac
     }
     std::vector<Link> links;
     while (links.size() < kWritingLinks) {
-        auto another = Link::open(options, job.caller);
-        if (!another) return another.error();
-        links.push_back(std::move(*another));
+        links.push_back(TRY_OR_EXIT(Link::open(options, job.caller)));
     }
     Writer writer(std::move(links), source->cluster_id());
     source->note_rights();

@@ -505,10 +505,8 @@ int run_embedded(const Job& asked) {
         locations.push_back(*location);
         using enum Location::Kind;
         if (doors || location->kind == Local || location->kind == Standard) continue;
-        auto made = app::RedisDoors::make(job->access, caller);
-        if (!made) return made.error();
-        if (const auto entered = doors.emplace(std::move(*made)).enter(); !entered)
-            return entered.error();
+        auto made = TRY_OR_EXIT(app::RedisDoors::make(job->access, caller));
+        TRY_OR_EXIT(doors.emplace(std::move(made)).enter());
     }
     const Location target = locations.back();
     locations.pop_back();

@@ -461,10 +461,9 @@ Result<int> import_from_broker(const TransferOptions& options, RabbitOptions rab
         std::chrono::duration_cast<Duration>(std::chrono::duration<double>(options.timeout_s));
     logins.broker.patience = std::max(timeout, kLeastTimeout);
     Job job{caller, std::move(rabbit), std::move(logins.broker), timeout};
-    auto link = Link::open(options, caller);
-    if (!link) return link.error();
-    TRY(check_source(job, *link));
-    Move move(job, *link, std::move(logins.api));
+    auto link = TRY_OR_EXIT(Link::open(options, caller));
+    TRY(check_source(job, link));
+    Move move(job, link, std::move(logins.api));
     return job.options.compares ? move.compare() : move.run(follows);
 }
 

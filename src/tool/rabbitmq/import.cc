@@ -192,12 +192,11 @@ int import_entries(const TransferOptions& options, const Caller& caller,
     };
     std::optional<Tally> tally;
     if (may_write()) {
-        auto link = Link::open(options, caller);
-        if (!link) return link.error();
-        const auto unchanged = keep_existing_users(*link, entries, options.replace);
+        auto link = TRY_OR_EXIT(Link::open(options, caller));
+        const auto unchanged = keep_existing_users(link, entries, options.replace);
         if (!unchanged) return print_error(caller, unchanged.error());
         if (may_write()) tally = Tally{.existing = *unchanged};
-        const auto done = tally ? create_entries(*link, entries, *tally) : Result<>();
+        const auto done = tally ? create_entries(link, entries, *tally) : Result<>();
         if (!done)
             return print_error(
                 caller,

@@ -304,12 +304,11 @@ Result<> check_target(const TransferOptions& options) {
 
 Result<int> export_to_file(const TransferOptions& options, const Caller& caller) {
     TRY(check_target(options));
-    auto link = Link::open(options, caller);
-    if (!link) return link.error();
+    auto link = TRY_OR_EXIT(Link::open(options, caller));
     auto file = TRY(TransferFile::to_write(options.file + ".partial"));
     auto state = TRY(TransferFile::to_write(options.file + ".export-state"));
-    Ledger ledger(std::move(state), link->cluster().id + " " + options.field_deadlines);
-    Export job(options, *link, file, ledger);
+    Ledger ledger(std::move(state), link.cluster().id + " " + options.field_deadlines);
+    Export job(options, link, file, ledger);
     TRY(job.begin(caller));
     if (auto done = job.run(); !done) return resumable(done.error());
     ledger.remove();

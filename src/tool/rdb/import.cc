@@ -422,9 +422,8 @@ Result<int> import_opened(std::span<const NamedFile> files, Link& link,
 Result<int> import_file(const TransferOptions& options, const Caller& caller) {
     auto file = TRY(TransferFile::to_read(options.file));
     const NamedFile files[] = {{std::move(file), options.file}};
-    auto link = Link::open(options, caller);
-    if (!link) return link.error();
-    return import_opened(files, *link, options, caller,
+    auto link = TRY_OR_EXIT(Link::open(options, caller));
+    return import_opened(files, link, options, caller,
                          [&] { return state_file(options.file, caller); });
 }
 

@@ -358,9 +358,7 @@ Result<int> restore_then(const RestoreOptions& options, const Caller& caller,
     std::unique_ptr<ItemSource> source;
     if (!TRY(means_moment(*directory, options)))
         source = TRY(open_backup(std::exchange(directory, nullptr), options));
-    auto link = Link::open(options.link, caller);
-    if (!link) return link.error();
-    BackupCluster cluster(std::move(*link), options);
+    BackupCluster cluster(TRY_OR_EXIT(Link::open(options.link, caller)), options);
     if (!source) {
         // Rebuilding a moment may take long, so the most common refusal comes first.
         if (options.keyspace.empty() && !options.only_users && !options.dry_run)

@@ -131,8 +131,7 @@ Result<int> conclude_drill(RestoreJob& job) {
     for (const std::string& name : manifest.incomplete_sql)
         job.faults.push_back("the backup may lack commits of PostgreSQL (" + shown(name) + ")");
     TRY(verify_drilled(job));
-    if (may_have_postgresql(manifest.keyspaces))
-        if (const auto checked = check_base_backups(job); !checked) return checked.error();
+    if (may_have_postgresql(manifest.keyspaces)) TRY_OR_EXIT(check_base_backups(job));
     print_drill(job, restored - job.began - job.comparing,
                 std::chrono::steady_clock::now() - restored + job.comparing);
     return job.faults.empty() ? kDone : kCheckFailed;

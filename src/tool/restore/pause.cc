@@ -120,9 +120,8 @@ bool may_have_postgresql(const std::vector<archive::Keyspace>& all) {
 int start_postgresql(BackupCluster& cluster, const RestoreOptions& options, const Caller& caller,
                      const std::string& origin, std::vector<std::string>& notes) {
     // The login may have changed with the users.
-    const auto doors = RedisDoors::make(options.link.access, caller);
-    if (!doors) return doors.error();
-    const auto revival = sql::revive_restored(*doors, caller, origin == cluster.id());
+    const auto doors = TRY_OR_EXIT(RedisDoors::make(options.link.access, caller));
+    const auto revival = sql::revive_restored(doors, caller, origin == cluster.id());
     if (!revival) {
         caller.tell("everything but PostgreSQL is restored, so do not repeat this command");
         return revival.error();
@@ -136,9 +135,7 @@ int start_postgresql(BackupCluster& cluster, const RestoreOptions& options, cons
 }
 
 Result<int> release_restore(const RestoreOptions& options, const Caller& caller) {
-    auto link = Link::open(options.link, caller);
-    if (!link) return link.error();
-    BackupCluster cluster(std::move(*link), options);
+    BackupCluster cluster(TRY_OR_EXIT(Link::open(options.link, caller)), options);
     const auto all = TRY(cluster.keyspaces());
     const auto pause = TRY(pause_of(cluster));
     json::Object document;
@@ -150,10 +147,8 @@ Result<int> release_restore(const RestoreOptions& options, const Caller& caller)
     std::vector<archive::Keyspace> present;
     std::ranges::transform(all, std::back_inserter(present), &LiveKeyspace::settings);
     if (!pause && may_have_postgresql(present)) {
-        const auto doors = RedisDoors::make(options.link.access, caller);
-        if (!doors) return doors.error();
-        if (const auto running = sql::expect_revived(*doors, caller); !running)
-            return running.error();
+        const auto doors = TRY_OR_EXIT(RedisDoors::make(options.link.access, caller));
+        TRY_OR_EXIT(sql::expect_revived(doors, caller));
     }
     if (!pause) return finish("This cluster is not paused.");
     TRY(check_no_restore_runs(cluster, all));
@@ -175,9 +170,7 @@ Result<int> release_restore(const RestoreOptions& options, const Caller& caller)
 // asterias restore --cancel.
 
 Result<int> cancel_restore(const RestoreOptions& options, const Caller& caller) {
-    auto link = Link::open(options.link, caller);
-    if (!link) return link.error();
-    BackupCluster cluster(std::move(*link), options);
+    BackupCluster cluster(TRY_OR_EXIT(Link::open(options.link, caller)), options);
     const std::string& only = options.as.empty() ? options.keyspace : options.as;
     std::vector<std::string> names;
     auto chosen = TRY(cluster.keyspaces());

@@ -189,9 +189,7 @@ SqlOutcome<> Site::await(const std::string& what, Duration patience,
 
 int run(Operation& operation, const Options& options) {
     const app::Caller caller{"sql", "--node", options.json};
-    auto jobs = app::JobClient::make(options.access, caller);
-    if (!jobs) return jobs.error();
-    Site site(std::move(*jobs), caller);
+    Site site(TRY_OR_EXIT(app::JobClient::make(options.access, caller)), caller);
     const auto done = operation(site, options);
     return done ? app::kDone : done.error();
 }

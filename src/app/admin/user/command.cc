@@ -316,14 +316,13 @@ int run_change(Invocation& call) {
     if (!rules) return call.caller.fail(kUsage, rules.error().context);
     warn_of_idle_patterns(call.arguments);
     call.arguments.values["rules"] = *rules;
-    const auto body = call.ask();
-    if (!body) return body.error();
+    const auto body = TRY_OR_EXIT(call.ask());
     if (const auto kept = update_profile(call.arguments.text("name"), password); !kept)
         return call.caller.fail(
             kFailed, "the user has the new password, but the profile could not be updated: " +
                          kept.error().context);
-    call.caller.json ? void(std::fputs(body->c_str(), stdout))
-                     : print_change(json::parse_or_null(*body), call.arguments);
+    call.caller.json ? void(std::fputs(body.c_str(), stdout))
+                     : print_change(json::parse_or_null(body), call.arguments);
     return kDone;
 }
 
@@ -340,15 +339,13 @@ int run_key(Invocation& call) {
         if (!valid) return call.caller.fail(kUsage, valid.error().context);
         call.arguments.values["secret"] = *secret;
     }
-    const auto body = call.ask();
-    if (!body) return body.error();
-    const json::Value reply = json::parse_or_null(*body);
+    const auto body = TRY_OR_EXIT(call.ask());
+    const json::Value reply = json::parse_or_null(body);
     if (!id.empty() && reply.string("token_id") != id)
         return call.caller.fail(kFailed,
                                 "this node runs an earlier version, which has drawn the key " +
                                     reply.string("token_id") + " instead. Revoke that key");
-    call.caller.json ? void(std::fputs(body->c_str(), stdout))
-                     : print_change(reply, call.arguments);
+    call.caller.json ? void(std::fputs(body.c_str(), stdout)) : print_change(reply, call.arguments);
     return kDone;
 }
 
