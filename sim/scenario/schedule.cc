@@ -14,11 +14,6 @@ namespace {
 
 using Nodes = std::vector<uint32_t>;
 
-Duration draw_time(const Times& range, Prng& prng) {
-    const auto width = static_cast<uint64_t>((range.high - range.low).count());
-    return range.low + Duration(static_cast<int64_t>(prng.between(0, width)));
-}
-
 // `count` different nodes, sorted.
 Nodes pick(uint64_t nodes, uint64_t count, Prng& prng) {
     Nodes all(nodes);
@@ -85,6 +80,8 @@ std::string keyspace_word(const std::string& mode, Prng& prng) {
     return prng.below(2) ? "create" : "drop";
 }
 
+constexpr Times kNoLength{Duration(0), Duration(0)};
+
 class Maker {
 public:
     Maker(const Profile& profile, Schedule& schedule)
@@ -92,14 +89,12 @@ public:
 
     void make(const PartitionFault& f, Prng prng) {
         if (nodes_ < 2) return;
-        repeat(f.every, f.length, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Partition;
+        repeat(FaultKind::Partition, f.every, f.length, prng, [&](FaultEvent event) {
             partition(any_of(kPartitionWords, f.mode, prng), std::move(event), prng);
         });
     }
     void make(const CrashFault& f, Prng prng) {
-        repeat(f.every, f.down, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Crash;
+        repeat(FaultKind::Crash, f.every, f.down, prng, [&](FaultEvent event) {
             if (f.mode == "leader")
                 event.who = f.mode;
             else
@@ -109,8 +104,7 @@ public:
         });
     }
     void make(const PauseFault& f, Prng prng) {
-        repeat(f.every, f.length, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Pause;
+        repeat(FaultKind::Pause, f.every, f.length, prng, [&](FaultEvent event) {
             if (f.mode == "leader")
                 event.who = f.mode;
             else
@@ -119,48 +113,27 @@ public:
         });
     }
     void make(const SlowDiskFault& f, Prng prng) {
-        repeat(f.every, f.length, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::SlowDisk;
+        repeat(FaultKind::SlowDisk, f.every, f.length, prng, [&](FaultEvent event) {
             event.victims = pick(nodes_, 1, prng);
             event.factor = prng.between(f.factor.low, f.factor.high);
             schedule_.events.push_back(std::move(event));
         });
     }
-    void make(const FullDiskFault& f, Prng prng) {
-        repeat(f.every, f.length, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::FullDisk;
-            event.victims = pick(nodes_, 1, prng);
-            schedule_.events.push_back(std::move(event));
-        });
-    }
+    void make(const FullDiskFault& f, Prng prng) { hit_one_node(FaultKind::FullDisk, f, prng); }
     void make(const ClockFault& f, Prng prng) {
-        repeat(f.every, {Duration(0), Duration(0)}, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::ClockJump;
+        repeat(FaultKind::ClockJump, f.every, kNoLength, prng, [&](FaultEvent event) {
             event.victims = pick(nodes_, 1, prng);
-            event.jump = draw_time(f.jump, prng) / kGap * kGap;
+            event.jump = draw_between(prng, f.jump) / kGap * kGap;
             if (f.strobe.low > 0 && prng.chance(f.strobe.low))
                 event.length =
                     std::min<Duration>(milliseconds(prng.between(100, 2000)), until_ - event.at);
             schedule_.events.push_back(std::move(event));
         });
     }
-    void make(const RestartFault& f, Prng prng) {
-        repeat(f.every, f.length, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::CrashLoop;
-            event.victims = pick(nodes_, 1, prng);
-            schedule_.events.push_back(std::move(event));
-        });
-    }
-    void make(const LimitFault& f, Prng prng) {
-        repeat(f.every, f.length, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Limits;
-            event.victims = pick(nodes_, 1, prng);
-            schedule_.events.push_back(std::move(event));
-        });
-    }
+    void make(const RestartFault& f, Prng prng) { hit_one_node(FaultKind::CrashLoop, f, prng); }
+    void make(const LimitFault& f, Prng prng) { hit_one_node(FaultKind::Limits, f, prng); }
     void make(const StrangerFault& f, Prng prng) {
-        repeat(f.every, {Duration(0), Duration(0)}, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Strangers;
+        repeat(FaultKind::Strangers, f.every, kNoLength, prng, [&](FaultEvent event) {
             event.victims = pick(nodes_, 1, prng);
             if (prng.chance(0.1)) event.many = prng.between(f.storm.low, f.storm.high);
             schedule_.events.push_back(std::move(event));
@@ -168,8 +141,7 @@ public:
     }
     void make(const RotFault& f, Prng prng) {
         if (schedule_.doomed.empty()) return;
-        repeat(f.every, {Duration(0), Duration(0)}, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Rot;
+        repeat(FaultKind::Rot, f.every, kNoLength, prng, [&](FaultEvent event) {
             event.victims = schedule_.doomed;
             event.what = any_of(Words(kRotWords).subspan(1), f.mode, prng);
             schedule_.events.push_back(std::move(event));
@@ -177,24 +149,21 @@ public:
     }
     void make(const DirectoryFault& f, Prng prng) {
         if (f.mode != "twin" && schedule_.doomed.empty()) return;
-        repeat(f.every, {Duration(0), Duration(0)}, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Directory;
+        repeat(FaultKind::Directory, f.every, kNoLength, prng, [&](FaultEvent event) {
             event.what = f.mode;
             event.victims = f.mode == "twin" ? pick(nodes_, 1, prng) : schedule_.doomed;
             schedule_.events.push_back(std::move(event));
         });
     }
     void make(const MemberFault& f, Prng prng) {
-        repeat(f.every, {Duration(0), Duration(0)}, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Members;
+        repeat(FaultKind::Members, f.every, kNoLength, prng, [&](FaultEvent event) {
             event.what = any_of(kMemberWords, f.mode, prng);
             event.victims = pick(nodes_, nodes_, prng);
             schedule_.events.push_back(std::move(event));
         });
     }
     void make(const KeyspaceFault& f, Prng prng) {
-        repeat(f.every, {Duration(0), Duration(0)}, prng, [&](FaultEvent event) {
-            event.kind = FaultKind::Keyspaces;
+        repeat(FaultKind::Keyspaces, f.every, kNoLength, prng, [&](FaultEvent event) {
             event.what = keyspace_word(f.mode, prng);
             if (event.what == "drop" && prng.chance(f.force.low)) event.what = "force";
             event.victims = pick(nodes_, 1, prng);
@@ -223,18 +192,26 @@ public:
 private:
     // One event after another, each begun `every` after the end of the one before.
     template <typename Add>
-    void repeat(const Times& every, const Times& length, Prng& prng, Add add) {
+    void repeat(FaultKind kind, const Times& every, const Times& length, Prng& prng, Add add) {
         if (every.high <= Duration(0) || nodes_ == 0) return;
         Duration at{0};
         while (true) {
-            at += std::max(whole(draw_time(every, prng)), kGap);
+            at += std::max(whole(draw_between(prng, every)), kGap);
             if (at >= until_) return;
             FaultEvent event;
+            event.kind = kind;
             event.at = at;
-            event.length = std::min(whole(draw_time(length, prng)), until_ - at);
+            event.length = std::min(whole(draw_between(prng, length)), until_ - at);
             at = event.end();
             add(std::move(event));
         }
+    }
+
+    void hit_one_node(FaultKind kind, const auto& fault, Prng& prng) {
+        repeat(kind, fault.every, fault.length, prng, [&](FaultEvent event) {
+            event.victims = pick(nodes_, 1, prng);
+            schedule_.events.push_back(std::move(event));
+        });
     }
 
     // Whole milliseconds, for those who read it.
@@ -244,9 +221,9 @@ private:
 
     static FaultEvent event_of(const Step& step, Prng& prng) {
         FaultEvent event;
-        event.at = draw_time(step.at, prng);
+        event.at = draw_between(prng, step.at);
         const Verb& verb = *find_verb(step.verb);
-        if (verb.length) event.length = draw_time(step.length, prng);
+        if (verb.length) event.length = draw_between(prng, step.length);
         event.kind = kind_of(step.verb);
         event.what = event.kind == FaultKind::Partition ? step.verb : step.what;
         if (event.kind == FaultKind::Members) event.what = any_of(kMemberWords, step.what, prng);
@@ -544,6 +521,11 @@ std::string describe(const FaultEvent& event) {
                                           : event.what + " a keyspace");
     }
     return {};
+}
+
+Duration draw_between(Prng& prng, const Times& range) {
+    const auto width = static_cast<uint64_t>((range.high - range.low).count());
+    return range.low + Duration(static_cast<int64_t>(prng.between(0, width)));
 }
 
 }  // namespace asterias::sim

@@ -81,4 +81,6 @@ Step step_of(const FaultEvent& event);
 // What happens, in words.
 std::string describe(const FaultEvent& event);
 
+Duration draw_between(Prng& prng, const Times& range);
+
 }  // namespace asterias::sim

@@ -169,15 +169,7 @@ Cluster& Cluster::add_second_site(std::string token) {
 // Machines that only some scenarios need come last, so that the others are the same without.
 void Cluster::make_stranger() {
     if (!profile_.fault<StrangerFault>() && !has_step(profile_.script, "strangers")) return;
-    NodeOptions options;
-    options.authenticated = false;
-    const NodeIndex node = world_.add_node("stranger", std::move(options));
-    Prng prng = prng_.split();
-    world_.boot(node, [&](const std::vector<port::Shard*>& shards) {
-        auto stranger = std::make_shared<Stranger>(*shards[0], world_.faults(), prng);
-        stranger_ = stranger;
-        return stranger;
-    });
+    stranger_ = add_client<Stranger>("stranger", world_.faults());
 }
 
 void Cluster::watch_frames(const FrameWatcher& watcher) {

@@ -57,6 +57,23 @@ public:
     // Virtual time since the World began.
     Duration now() const { return world_.now().time_since_epoch(); }
     Prng& prng() { return prng_; }
+    // Returns one address of each machine. `door` is the member of Machine that gives it.
+    std::vector<port::Address> addresses(auto door) const {
+        std::vector<port::Address> all;
+        for (const auto& machine : machines_)
+            all.push_back(std::invoke(door, *machine));
+        return all;
+    }
+    // Boots a machine outside the cluster, which runs Role(shard, arguments..., a new Prng).
+    template <typename Role, typename... Arguments>
+    std::weak_ptr<Role> add_client(const std::string& name, Arguments&&... arguments) {
+        std::shared_ptr<Role> role;
+        world_.boot(world_.add_node(name, {.authenticated = false}), [&](const auto& shards) {
+            return role = std::make_shared<Role>(*shards[0], std::forward<Arguments>(arguments)...,
+                                                 prng_.split());
+        });
+        return role;
+    }
 
     // Starts the founders. Begins to watch.
     void boot_all();

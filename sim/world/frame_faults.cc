@@ -2,11 +2,6 @@
 
 namespace asterias::sim {
 
-Duration draw_between(Prng& prng, const Times& range) {
-    const auto width = static_cast<uint64_t>((range.high - range.low).count());
-    return range.low + Duration(static_cast<int64_t>(prng.between(0, width)));
-}
-
 rpc::Verdict FrameFaults::on_frame(const rpc::Passage& passage) {
     const rpc::Verdict verdict = draw_verdict(passage);
     if (!passage.outgoing && machine_.on_frame)

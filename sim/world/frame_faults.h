@@ -3,6 +3,7 @@
 #pragma once
 
 #include "service/rpc/endpoint.h"
+#include "sim/scenario/schedule.h"
 #include "sim/world/process.h"
 
 namespace asterias::sim {
@@ -19,7 +20,5 @@ private:
     World& world_;
     Machine& machine_;
 };
-
-Duration draw_between(Prng& prng, const Times& range);
 
 }  // namespace asterias::sim

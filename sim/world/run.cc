@@ -251,17 +251,10 @@ private:
     }
 
     void start_devices() {
-        std::vector<port::Address> doors;
-        for (const auto& machine : cluster_.machines())
-            doors.push_back(machine->mqtt_door());
-        World& world = cluster_.world();
+        const auto doors = cluster_.addresses(&Machine::mqtt_door);
         for (uint64_t i = 0; i < profile_.world.devices.low; ++i)
-            world.boot(world.add_node("device" + std::to_string(i), {.authenticated = false}),
-                       [&, prng = cluster_.prng().split()](const auto& shards) {
-                           auto device = std::make_shared<Device>(*shards[0], doors, fleet_, prng);
-                           devices_.push_back(device);
-                           return device;
-                       });
+            devices_.push_back(
+                cluster_.add_client<Device>("device" + std::to_string(i), doors, fleet_));
     }
 
     bool finish_devices(Duration bound) {
@@ -383,17 +376,9 @@ private:
     // --- clients -------------------------------------------------------------------------------
 
     void add_client(const std::string& name, Client::Plan plan) {
-        NodeOptions options;
-        options.authenticated = false;
-        World& world = cluster_.world();
-        const NodeIndex node = world.add_node(name, std::move(options));
-        Prng prng = cluster_.prng().split();
         const bool is_at_first_site = !plan.may_write;
-        world.boot(node, [&](const std::vector<port::Shard*>& shards) {
-            auto client = std::make_shared<Client>(*shards[0], std::move(plan), seen_, prng);
-            if (is_at_first_site) clients_.push_back(client);
-            return client;
-        });
+        const auto client = cluster_.add_client<Client>(name, std::move(plan), seen_);
+        if (is_at_first_site) clients_.push_back(client);
     }
 
     static std::vector<Door> doors(const Cluster& site, const std::vector<uint32_t>& nodes) {
@@ -454,19 +439,10 @@ private:
 
     void start_consumers() {
         if (profile_.world.consumers.low == 0) return;
-        std::vector<port::Address> all;
-        for (const auto& machine : cluster_.machines())
-            all.push_back(machine->door);
-        World& world = cluster_.world();
-        for (uint64_t i = 1; i <= profile_.world.consumers.low; ++i) {
-            const NodeIndex node =
-                world.add_node("f" + std::to_string(i), {.authenticated = false});
-            world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
-                auto consumer = std::make_shared<Consumer>(*shards[0], all, seen_, prng);
-                consumers_.push_back(consumer);
-                return consumer;
-            });
-        }
+        const auto all = cluster_.addresses(&Machine::door);
+        for (uint64_t i = 1; i <= profile_.world.consumers.low; ++i)
+            consumers_.push_back(
+                cluster_.add_client<Consumer>("f" + std::to_string(i), all, seen_));
         cluster_.after_each_look([this, next = Duration()]() mutable {
             Process* process = cluster_.process(cluster_.prng().below(cluster_.machines().size()));
             if (cluster_.now() < next || !process || !process->ready()) return;
@@ -483,19 +459,10 @@ private:
                 holdings_.lists.push_back(keyspace + ":guarded" + std::to_string(i));
         }
         holdings_.catalogue = [this] { return newest_catalogue(); };
-        std::vector<port::Address> all;
-        for (const auto& machine : cluster_.machines())
-            all.push_back(machine->door);
-        World& world = cluster_.world();
-        for (uint64_t i = 1; i <= profile_.world.holders.low; ++i) {
-            const NodeIndex node =
-                world.add_node("h" + std::to_string(i), {.authenticated = false});
-            world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
-                auto holder = std::make_shared<LockHolder>(*shards[0], all, seen_, holdings_, prng);
-                holders_.push_back(holder);
-                return holder;
-            });
-        }
+        const auto all = cluster_.addresses(&Machine::door);
+        for (uint64_t i = 1; i <= profile_.world.holders.low; ++i)
+            holders_.push_back(
+                cluster_.add_client<LockHolder>("h" + std::to_string(i), all, seen_, holdings_));
     }
 
     std::shared_ptr<const catalogue::Catalogue> newest_catalogue() {
@@ -509,46 +476,19 @@ private:
 
     // Every second watcher has all keys.
     void start_etcd_clients() {
-        std::vector<port::Address> all;
-        for (const auto& machine : cluster_.machines())
-            all.push_back(machine->etcd_door());
-        World& world = cluster_.world();
+        const auto all = cluster_.addresses(&Machine::etcd_door);
         for (uint64_t i = 1; i <= profile_.world.etcd.low; ++i) {
             const std::string number = std::to_string(i);
-            world.boot(world.add_node("e" + number, {.authenticated = false}),
-                       [&, prng = cluster_.prng().split()](const auto& shards) {
-                           auto writer =
-                               std::make_shared<EtcdWriter>(*shards[0], all, seen_, etcd_, prng);
-                           etcd_writers_.push_back(writer);
-                           return writer;
-                       });
+            etcd_writers_.push_back(
+                cluster_.add_client<EtcdWriter>("e" + number, all, seen_, etcd_));
             const std::string prefix = i % 2 == 1 ? "" : i % 4 == 2 ? "a" : "b";
-            world.boot(world.add_node("w" + number, {.authenticated = false}),
-                       [&, prng = cluster_.prng().split()](const auto& shards) {
-                           auto watcher = std::make_shared<EtcdWatcher>(*shards[0], all, seen_,
-                                                                        etcd_, prefix, prng);
-                           etcd_watchers_.push_back(watcher);
-                           return watcher;
-                       });
+            etcd_watchers_.push_back(
+                cluster_.add_client<EtcdWatcher>("w" + number, all, seen_, etcd_, prefix));
         }
     }
 
     // A check connects to a numeric address, so that is the name of each machine.
-    void start_registrars() {
-        std::vector<port::Address> all;
-        for (const auto& machine : cluster_.machines())
-            all.push_back(machine->door);
-        World& world = cluster_.world();
-        for (uint64_t i = 1; i <= profile_.world.services.low; ++i) {
-            const std::string address = "10.9.0." + std::to_string(i);
-            const NodeIndex node = world.add_node(address, {.authenticated = false});
-            world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
-                auto registrar = std::make_shared<Registrar>(*shards[0], address, all, seen_, prng);
-                registrars_.push_back(registrar);
-                return registrar;
-            });
-        }
-    }
+    void start_registrars() { start_services(registrars_, "10.9.0.", profile_.world.services.low); }
 
     void start_services() {
         const std::string keyspace = cluster_.keyspaces().empty() ? "" : cluster_.keyspaces()[0];
@@ -564,19 +504,10 @@ private:
     template <typename Service>
     void start_services(std::vector<std::weak_ptr<Service>>& started, const std::string& network,
                         uint64_t count, const auto&... more) {
-        std::vector<port::Address> all;
-        for (const auto& machine : cluster_.machines())
-            all.push_back(machine->door);
-        World& world = cluster_.world();
+        const auto all = cluster_.addresses(&Machine::door);
         for (uint64_t i = 1; i <= count; ++i) {
             const std::string address = network + std::to_string(i);
-            const NodeIndex node = world.add_node(address, {.authenticated = false});
-            world.boot(node, [&, prng = cluster_.prng().split()](const auto& shards) {
-                auto one =
-                    std::make_shared<Service>(*shards[0], address, all, more..., seen_, prng);
-                started.push_back(one);
-                return one;
-            });
+            started.push_back(cluster_.add_client<Service>(address, address, all, more..., seen_));
         }
     }
 

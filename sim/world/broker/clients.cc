@@ -9,13 +9,6 @@
 namespace asterias::sim {
 namespace {
 
-const resp::Value& queue_field(const resp::Value& map, std::string_view name) {
-    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
-        if (map.items[i].text.view() == name) return map.items[i + 1];
-    CHECK(false, "a reply about queues has all its fields");
-    return map;
-}
-
 // A script that declares no key, and replies as a transaction of these inline commands would.
 std::string script_of_lines(const std::vector<std::string>& commands) {
     std::string line =
@@ -132,15 +125,15 @@ void QueueWorker::step() {
 void QueueWorker::take_messages(const resp::Value& reply) {
     const uint64_t pipeline = books_.new_number();
     for (const resp::Value& message : reply.items) {
-        const auto count = static_cast<uint64_t>(queue_field(message, "deliveries").integer);
+        const auto count = static_cast<uint64_t>(value_named(message, "deliveries").integer);
         if (const auto delivery =
                 books_.add_delivery({.queue = queue_,
                                      .count = count,
                                      .is_first = count == 1 && queue_ == kTakenQueue,
                                      .pipeline = pipeline,
                                      .asked_at = asked_at_},
-                                    queue_field(message, "body").text.view()))
-            held_[queue_field(message, "receipt").text.str()] = *delivery;
+                                    value_named(message, "body").text.view()))
+            held_[value_named(message, "receipt").text.str()] = *delivery;
     }
 }
 
@@ -202,10 +195,10 @@ void QueueAuditor::take(const resp::Value& reply) {
     auto item = reply.items.begin();
     for (const char* queue : kBrokerQueues) {
         for (const char* figure : {"ready", "delayed", "unacked", "bytes"})
-            if (const int64_t number = queue_field(*item, figure).integer; number != 0)
+            if (const int64_t number = value_named(*item, figure).integer; number != 0)
                 left_ += std::string(queue) + " still has " + std::to_string(number) + " " +
                          figure + ". ";
-        history.stored += queue_field(*item++, "put").integer;
+        history.stored += value_named(*item++, "put").integer;
     }
     history.accounts.clear();
     for (const std::string& account : books_.accounts) {
@@ -217,15 +210,7 @@ void QueueAuditor::take(const resp::Value& reply) {
 
 template <typename Role>
 std::weak_ptr<Role> BrokerClients::add(Cluster& cluster, std::vector<port::Address> doors) {
-    std::weak_ptr<Role> added;
-    World& world = cluster.world();
-    world.boot(world.add_node("q" + std::to_string(++machines_), {.authenticated = false}),
-               [&, prng = cluster.prng().split()](const auto& shards) {
-                   auto role = std::make_shared<Role>(*shards[0], std::move(doors), books_, prng);
-                   added = role;
-                   return role;
-               });
-    return added;
+    return cluster.add_client<Role>("q" + std::to_string(++machines_), std::move(doors), books_);
 }
 
 void BrokerClients::start(Cluster& cluster, uint64_t each, uint64_t shards) {

@@ -8,12 +8,6 @@ namespace {
 
 constexpr uint64_t kWritesMost = 300;
 
-bool has_history(const resp::Value& page) {
-    for (size_t i = 0; i + 1 < page.items.size(); i += 2)
-        if (page.items[i].text.view() == "history") return page.items[i + 1].integer != 0;
-    return false;
-}
-
 std::string delivery_rule(const std::string& name) {
     return json::Object()
         .add("service", name)
@@ -46,7 +40,7 @@ void Subscriber::step() {
 void Subscriber::think() {
     if (stage_ == Stage::AwaitsHistory) {
         const auto begin = [this](const resp::Value& page) {
-            if (!has_history(page)) return;
+            if (field_of(page, "history").integer == 0) return;
             questions_.push_back({{"PROXY.SET", "delivery", name_, delivery_rule(name_)}});
             stage_ = Stage::AwaitsCursor;
         };

@@ -9,13 +9,6 @@ constexpr double kLeaves = 0.03;  // the probability of disconnecting after a pa
 
 bool is_counter(std::string_view key) { return key.contains("counter"); }
 
-// Returns the value of the field `name` in a RESP2 map, or an empty string.
-std::string text_named(const resp::Value& map, std::string_view name) {
-    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
-        if (map.items[i].text.view() == name) return map.items[i + 1].text.str();
-    return {};
-}
-
 }  // namespace
 
 void Consumer::ask() {
@@ -45,17 +38,17 @@ void Consumer::take(const resp::Value& page) {
     for (const resp::Value& event : page.items[5].items) {
         take_event(event);
         // The consumer may disconnect here, and resume from the middle of the page.
-        cursor_ = text_named(event, "cursor");
+        cursor_ = field_of(event, "cursor").text.str();
         if (prng_.chance(kLeaves / 10)) return hang_up();
     }
-    cursor_ = text_named(page, "cursor");
+    cursor_ = field_of(page, "cursor").text.str();
     if (prng_.chance(kLeaves)) hang_up();
 }
 
 void Consumer::take_event(const resp::Value& event) {
-    const std::string key = text_named(event, "key");
+    const std::string key = field_of(event, "key").text.str();
     if (!is_counter(key) || has_failed_) return;
-    const uint64_t value = std::stoull(text_named(event, "value"));
+    const uint64_t value = std::stoull(field_of(event, "value").text.str());
     auto& values = values_[key];
     has_failed_ = !values.empty() && value <= *values.rbegin();
     if (has_failed_)

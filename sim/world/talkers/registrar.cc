@@ -10,13 +10,6 @@ namespace {
 constexpr int64_t kCheckedPort = 1, kDeadPort = 2, kLeasedPort = 3;
 constexpr size_t kPlainInstancesMost = 6;
 
-const resp::Value& value_named(const resp::Value& map, std::string_view name) {
-    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
-        if (map.items[i].text.view() == name) return map.items[i + 1];
-    CHECK(false, "a reply about services has all its fields");
-    return map;
-}
-
 std::set<int64_t> ports_in(const resp::Value& page) {
     std::set<int64_t> ports;
     for (const resp::Value& one : value_named(page, "instances").items)

@@ -58,4 +58,18 @@ size_t Talker::read(const Bytes& available) {
     }
 }
 
+static const resp::Value kMissingField;
+
+const resp::Value& field_of(const resp::Value& map, std::string_view name) {
+    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
+        if (map.items[i].text.view() == name) return map.items[i + 1];
+    return kMissingField;
+}
+
+const resp::Value& value_named(const resp::Value& map, std::string_view name) {
+    const resp::Value& value = field_of(map, name);
+    CHECK(&value != &kMissingField, "a reply has all its fields");
+    return value;
+}
+
 }  // namespace asterias::sim

@@ -59,4 +59,8 @@ private:
     resp::ReplyParser parser_;
 };
 
+// These two return a field of a RESP2 map. The first one returns null if it is missing.
+const resp::Value& field_of(const resp::Value& map, std::string_view name);
+const resp::Value& value_named(const resp::Value& map, std::string_view name);
+
 }  // namespace asterias::sim

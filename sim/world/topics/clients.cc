@@ -376,14 +376,8 @@ void LogAuditor::work() {
 
 template <typename Role>
 void TopicClients::add(Cluster& cluster) {
-    std::vector<port::Address> doors;
-    for (const auto& machine : cluster.machines())
-        doors.push_back(machine->kafka_door());
-    World& world = cluster.world();
-    world.boot(world.add_node("k" + std::to_string(++machines_), {.authenticated = false}),
-               [&, prng = cluster.prng().split()](const auto& shards) {
-                   return std::make_shared<Role>(*shards[0], std::move(doors), books_, prng);
-               });
+    cluster.add_client<Role>("k" + std::to_string(++machines_),
+                             cluster.addresses(&Machine::kafka_door), books_);
 }
 
 void TopicClients::start(Cluster& cluster, uint64_t each) {

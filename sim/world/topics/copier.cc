@@ -7,12 +7,6 @@ namespace {
 
 constexpr uint64_t kCopiedKeysMost = 300;
 
-resp::Value field_of(const resp::Value& map, std::string_view name) {
-    for (size_t i = 0; i + 1 < map.items.size(); i += 2)
-        if (map.items[i].text.view() == name) return map.items[i + 1];
-    return {};
-}
-
 }  // namespace
 
 Copier::Copier(port::Shard& shard, const std::string& address, std::vector<port::Address> doors,

@@ -44,12 +44,8 @@ private:
 };
 
 void add_scale_producer(Cluster& cluster, uint32_t machine, ScaleLoad& load) {
-    World& world = cluster.world();
-    const NodeIndex node = world.add_node("p" + std::to_string(machine), {.authenticated = false});
-    world.boot(node, [&, prng = cluster.prng().split()](const auto& shards) {
-        return std::make_shared<ScaleProducer>(*shards[0], cluster.machines()[machine]->door, load,
-                                               prng);
-    });
+    cluster.add_client<ScaleProducer>("p" + std::to_string(machine),
+                                      cluster.machines()[machine]->door, load);
 }
 
 bool runs_until(Cluster& cluster, const std::function<bool()>& is_done) {
