@@ -5,7 +5,9 @@
 #include <cmath>
 #include <cstdio>
 
+#include "base/ascii.h"
 #include "runtime/sim/world.h"
+#include "wire/text.h"
 
 namespace asterias::lab {
 namespace {
@@ -23,13 +25,7 @@ constexpr FaultName kFaults[] = {
 };
 
 std::vector<std::string> words_of(std::string_view text) {
-    std::vector<std::string> words;
-    for (size_t begin = 0; begin < text.size();) {
-        const size_t end = std::min(text.find_first_of(", /", begin), text.size());
-        if (end > begin) words.push_back(lower_case(text.substr(begin, end - begin)));
-        begin = end + 1;
-    }
-    return words;
+    return wire::split_words(lower_case(text), ", /");
 }
 
 Result<double> parse_share(const std::string& name, std::string_view text) {

@@ -1,1 +1,1 @@
-module(COLD DEPS base sim/check)
+module(COLD DEPS base wire sim/check)

@@ -7,6 +7,7 @@
 #include "sim/check/checks.h"
 #include "sim/scenario/params.h"
 #include "sim/scenario/text.h"
+#include "wire/text.h"
 
 namespace asterias::sim {
 
@@ -140,19 +141,6 @@ private:
         text += " " + std::string(name) + "=" + value;
     }
 };
-
-std::vector<std::string> words_of(std::string_view line) {
-    std::vector<std::string> words;
-    line = line.substr(0, line.find('#'));
-    while (true) {
-        const size_t begin = line.find_first_not_of(" \t\r");
-        if (begin == std::string_view::npos) return words;
-        line.remove_prefix(begin);
-        const size_t end = std::min(line.find_first_of(" \t\r"), line.size());
-        words.emplace_back(line.substr(0, end));
-        line.remove_prefix(end);
-    }
-}
 
 // Words from `from` on must be name=value.
 template <typename Spec>
@@ -391,13 +379,9 @@ const Hope* find_hope(std::string_view name) {
 }
 
 std::vector<std::string> names_of(std::string_view names) {
-    std::vector<std::string> all;
-    while (true) {
-        const size_t comma = names.find(',');
-        all.emplace_back(names.substr(0, comma));
-        if (comma == std::string_view::npos) return all;
-        names.remove_prefix(comma + 1);
-    }
+    if (names.empty()) return {""};
+    const auto parts = wire::split(names, ",");
+    return {parts.begin(), parts.end()};
 }
 
 std::optional<uint32_t> read_node(std::string_view name) {
@@ -462,9 +446,8 @@ std::string print(const Scenario& scenario) {
 Result<Scenario> parse_scenario(std::string_view name, std::string_view text) {
     Parser parser;
     for (size_t number = 1; !text.empty(); ++number) {
-        const std::string_view line = text.substr(0, text.find('\n'));
-        text.remove_prefix(std::min(text.size(), line.size() + 1));
-        const std::vector<std::string> words = words_of(line);
+        const std::string_view line = wire::take_until(text, '\n');
+        const auto words = wire::split_words(line.substr(0, line.find('#')), " \t\r");
         if (words.empty()) continue;
         if (const Result<void> done = parser.line(words); !done)
             return fail(done.error().code, std::string(name) + ":" + std::to_string(number) + ": " +

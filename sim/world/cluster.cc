@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "sim/world/frame_faults.h"
 #include "sim/world/programs.h"
+#include "wire/text.h"
 
 namespace asterias::sim {
 namespace {
@@ -18,9 +19,7 @@ constexpr int64_t kFastPpm = 100'000;
 
 std::string seconds_text(Duration d) {
     const int64_t ms = d.count() / 1'000'000;
-    std::string digits = std::to_string(ms % 1000);
-    digits.insert(0, 3 - digits.size(), '0');
-    return std::to_string(ms / 1000) + "." + digits;
+    return std::to_string(ms / 1000) + "." + wire::zero_padded(ms % 1000, 3);
 }
 
 bool has_step(const Script& script, std::string_view verb) {

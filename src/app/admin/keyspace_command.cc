@@ -16,6 +16,7 @@
 #include "proto/resp/arguments.h"
 #include "service/cluster/services.h"
 #include "wire/admin/keyspaces.h"
+#include "wire/text.h"
 
 namespace asterias::app {
 namespace {
@@ -207,14 +208,12 @@ std::unexpected<Error> invalid(std::string why) {
 Result<std::vector<NodeId>> nodes_in(const Arguments& arguments, const std::string& name) {
     const std::string numbers = arguments.text(name);
     std::vector<NodeId> nodes;
-    for (size_t at = 0; at < numbers.size();) {
-        const size_t comma = std::min(numbers.find(',', at), numbers.size());
-        const auto number = whole_number(numbers.substr(at, comma - at));
+    for (std::string_view rest = numbers; !rest.empty();) {
+        const auto number = whole_number(wire::take_until(rest, ','));
         if (!number || !*number)
             return invalid(name + ": '" + numbers +
                            "' is not a list of node numbers, such as 1,2,3");
         nodes.emplace_back(*number);
-        at = comma + 1;
     }
     return nodes;
 }

@@ -1,5 +1,5 @@
 module(COLD
-       DEPS base wire/json wire/admin port core/catalogue core/dial core/feed core/trust
+       DEPS base wire wire/json wire/admin port core/catalogue core/dial core/feed core/trust
             core/site core/users
             proto/resp runtime/epoll service/node/identity
             service/backup service/cluster service/site

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "client/console/json_output.h"
 #include "service/cluster/services.h"
+#include "wire/text.h"
 
 namespace asterias::app {
 namespace {
@@ -19,13 +20,8 @@ using admin::Recovery;
 constexpr Duration kRecoveryLook = milliseconds(200);
 
 std::set<std::string> listed_words(const std::string& text) {
-    std::set<std::string> words;
-    for (size_t from = 0; from < text.size();) {
-        const size_t end = std::min(text.find_first_of(", ", from), text.size());
-        if (end > from) words.insert(text.substr(from, end - from));
-        from = end + 1;
-    }
-    return words;
+    const auto words = wire::split_words(text, ", ");
+    return {words.begin(), words.end()};
 }
 
 Result<std::set<NodeId>> listed_nodes(const std::string& text) {

@@ -8,23 +8,17 @@
 #include <optional>
 
 #include "app/cli/commands.h"
+#include "base/ascii.h"
 #include "wire/json/writer.h"
+#include "wire/text.h"
 
 namespace asterias::app {
 namespace {
 
 constexpr size_t kColumns = 100;
 
-std::string trimmed(std::string_view text) {
-    while (!text.empty() && text.front() == ' ')
-        text.remove_prefix(1);
-    while (!text.empty() && text.back() == ' ')
-        text.remove_suffix(1);
-    return std::string(text);
-}
-
 // [text](target) becomes text; the marks of code go.
-std::string plain(const std::string& markdown) {
+std::string plain(std::string_view markdown) {
     std::string out;
     for (size_t i = 0; i < markdown.size(); ++i) {
         const size_t close = markdown[i] == '[' ? markdown.find("](", i) : std::string::npos;
@@ -92,12 +86,10 @@ bool is_row_number(std::string_view text) {
 
 // "| 1 | name | expected | state | see | proof | where |"
 std::optional<Concept> row_of_table(std::string_view line) {
+    if (!take_prefix(line, "|")) return std::nullopt;
     std::vector<std::string> cells;
-    for (size_t from = 1; line.starts_with('|') && from < line.size();) {
-        const size_t bar = std::min(line.find('|', from), line.size());
-        cells.push_back(plain(trimmed(line.substr(from, bar - from))));
-        from = bar + 1;
-    }
+    while (!line.empty())
+        cells.push_back(plain(wire::strip(wire::take_until(line, '|'))));
     if (cells.size() != 7 || !is_row_number(cells[0])) return std::nullopt;
     return Concept{cells[0], cells[1], cells[2], cells[3], cells[4], cells[5], cells[6]};
 }
@@ -110,17 +102,14 @@ std::optional<Concept> item_of_list(std::string_view line) {
     const std::string number(line.substr(2, open - 2));
     const std::string name(line.substr(open + 3, close - open - 3));
     if (!is_row_number(number)) return std::nullopt;
-    return Concept{number, plain(name), plain(trimmed(line.substr(close + 3))), "not yet"};
+    return Concept{number, plain(name), plain(wire::strip(line.substr(close + 3))), "not yet"};
 }
 
 }  // namespace
 
 std::vector<Concept> concepts_in(std::string_view markdown) {
     std::vector<Concept> all;
-    for (size_t at = 0; at < markdown.size();) {
-        const size_t end = std::min(markdown.find('\n', at), markdown.size());
-        const std::string_view line = markdown.substr(at, end - at);
-        at = end + 1;
+    for (const std::string_view line : wire::split(markdown, "\n")) {
         if (const auto row = row_of_table(line)) all.push_back(*row);
         if (const auto item = item_of_list(line)) all.push_back(*item);
     }

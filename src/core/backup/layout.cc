@@ -1,10 +1,9 @@
 #include "core/backup/layout.h"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 
 #include "base/ascii.h"
+#include "wire/text.h"
 
 namespace asterias::backup {
 namespace {
@@ -13,25 +12,6 @@ struct Rows {
     std::vector<stream::Row> rows;
     WIRE_FIELDS(rows)
 };
-
-// Numbers have leading zeros, so that a listing shows the files in their order.
-std::string padded(uint64_t number, size_t width, int base = 10) {
-    std::array<char, 20> digits{};
-    const std::string text(digits.begin(),
-                           std::to_chars(digits.begin(), digits.end(), number, base).ptr);
-    return std::string(width - std::min(width, text.size()), '0') + text;
-}
-
-// Splits a name at each slash and hyphen.
-std::vector<std::string_view> words_of(std::string_view file) {
-    std::vector<std::string_view> words;
-    for (size_t end = 0; (end = file.find_first_of("/-")) != std::string_view::npos;) {
-        words.push_back(file.substr(0, end));
-        file.remove_prefix(end + 1);
-    }
-    words.push_back(file);
-    return words;
-}
 
 uint64_t decimal(std::string_view word) { return to_number(word).value_or(0); }
 uint64_t hexadecimal(std::string_view word) { return to_number<uint64_t>(word, 16).value_or(0); }
@@ -88,39 +68,41 @@ const Base* Backup::base_of(GroupId group) const {
     return found != bases.end() && found->group == group ? &*found : nullptr;
 }
 
-std::string text_of_timeline(uint64_t timeline) { return padded(timeline, 16, 16); }
+// Numbers have leading zeros, so that a listing shows the files in their order.
+std::string text_of_timeline(uint64_t timeline) { return wire::zero_padded(timeline, 16, 16); }
 std::string timeline_folder(uint64_t timeline) { return "stream/" + text_of_timeline(timeline); }
 std::string chunks_folder(uint64_t timeline) { return timeline_folder(timeline) + "/chunks"; }
 std::string segments_folder(uint64_t timeline) { return timeline_folder(timeline) + "/segments"; }
 
 std::string folder_of_segment(uint64_t timeline, uint64_t number) {
-    return segments_folder(timeline) + "/" + padded(number / kSegmentsOfFolder, 6);
+    return segments_folder(timeline) + "/" + wire::zero_padded(number / kSegmentsOfFolder, 6);
 }
 
 std::string file_of(const BackupName& backup) {
     return std::string(kBackupsFolder) + "/" + text_of_timeline(backup.timeline) + "-" +
-           padded(backup.id, 6);
+           wire::zero_padded(backup.id, 6);
 }
 
 std::string file_of(const SegmentName& segment) {
-    return folder_of_segment(segment.timeline, segment.number) + "/" + padded(segment.number, 10) +
-           "-" + std::to_string(segment.shift) + "-" +
+    return folder_of_segment(segment.timeline, segment.number) + "/" +
+           wire::zero_padded(segment.number, 10) + "-" + std::to_string(segment.shift) + "-" +
            std::to_string(static_cast<uint64_t>(segment.time_ms));
 }
 
 std::string file_of(uint64_t timeline, const Chunk& chunk) {
-    return chunks_folder(timeline) + "/" + padded(chunk.backup, 6) + "/" + padded(chunk.number, 6);
+    return chunks_folder(timeline) + "/" + wire::zero_padded(chunk.backup, 6) + "/" +
+           wire::zero_padded(chunk.number, 6);
 }
 
 std::optional<BackupName> backup_named(std::string_view file) {
-    const auto words = words_of(file);
+    const auto words = wire::split(file, "/-");
     if (words.size() != 4) return std::nullopt;
     const BackupName name{hexadecimal(words[2]), decimal(words[3])};
     return file_of(name) == file ? std::optional(name) : std::nullopt;
 }
 
 std::optional<SegmentName> segment_named(std::string_view file) {
-    const auto words = words_of(file);
+    const auto words = wire::split(file, "/-");
     if (words.size() != 7) return std::nullopt;
     const SegmentName name{hexadecimal(words[1]), decimal(words[4]), decimal(words[5]),
                            static_cast<int64_t>(decimal(words[6]))};
@@ -128,7 +110,7 @@ std::optional<SegmentName> segment_named(std::string_view file) {
 }
 
 std::optional<Chunk> chunk_named(std::string_view file) {
-    const auto words = words_of(file);
+    const auto words = wire::split(file, "/-");
     if (words.size() != 5) return std::nullopt;
     const Chunk chunk{.backup = decimal(words[3]), .number = decimal(words[4])};
     return file_of(hexadecimal(words[1]), chunk) == file ? std::optional(chunk) : std::nullopt;

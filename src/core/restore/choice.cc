@@ -1,10 +1,10 @@
 #include "core/restore/choice.h"
 
 #include <algorithm>
-#include <chrono>
 #include <ranges>
 
 #include "base/checksum/crc32c.h"
+#include "wire/text.h"
 
 namespace asterias::restore {
 namespace {
@@ -58,11 +58,6 @@ std::string lines_of(const std::vector<History>& all) {
     for (const History& history : all)
         lines += "\n  " + describe(history);
     return lines;
-}
-
-std::string padded(int64_t number, size_t digits) {
-    const std::string text = std::to_string(number);
-    return std::string(digits - std::min(digits, text.size()), '0') + text;
 }
 
 // Two histories differ from their first entries on, so older checksums can be dropped.
@@ -169,18 +164,7 @@ std::vector<std::pair<uint64_t, uint64_t>> holes_of(const History& history) {
     return holes;
 }
 
-std::string text_of_label(int64_t label_ms) {
-    const std::chrono::sys_time<std::chrono::milliseconds> time{
-        std::chrono::milliseconds(label_ms)};
-    const auto day = std::chrono::floor<std::chrono::days>(time);
-    const std::chrono::year_month_day date(day);
-    const std::chrono::hh_mm_ss rest(time - day);
-    return padded(static_cast<int>(date.year()), 4) + "-" +
-           padded(static_cast<unsigned>(date.month()), 2) + "-" +
-           padded(static_cast<unsigned>(date.day()), 2) + "T" + padded(rest.hours().count(), 2) +
-           ":" + padded(rest.minutes().count(), 2) + ":" + padded(rest.seconds().count(), 2) + "." +
-           padded(rest.subseconds().count(), 3) + "Z";
-}
+std::string text_of_label(int64_t label_ms) { return wire::iso_time_of(label_ms); }
 
 std::string describe(const History& history) {
     const std::vector<Window> windows = windows_of(history);

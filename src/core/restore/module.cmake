@@ -1,1 +1,1 @@
-module(WARM DEPS base core/store core/catalogue core/transaction core/stream core/backup)
+module(WARM DEPS base wire core/store core/catalogue core/transaction core/stream core/backup)

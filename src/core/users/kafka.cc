@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <ranges>
 #include <utility>
 
 #include "base/ascii.h"
 #include "base/text.h"
 #include "core/users/rules.h"
+#include "wire/text.h"
 
 namespace asterias::users {
 namespace {
@@ -39,18 +39,11 @@ std::string entity_word(const std::string& name) {
     return name.empty() ? "*" : name == "*" ? "%2a" : escaped(name);
 }
 
-std::vector<std::string_view> parts_of(std::string_view hash) {
-    std::vector<std::string_view> parts;
-    for (const auto part : std::views::split(hash, ','))
-        parts.emplace_back(part.begin(), part.end());
-    return parts;
-}
-
 }  // namespace
 
 void remove_scram(User& user, std::string_view start) {
     for (std::string& hash : user.passwords) {
-        std::vector<std::string_view> parts = parts_of(hash);
+        std::vector<std::string_view> parts = wire::split(hash, ",");
         std::erase_if(parts, [start](std::string_view part) { return part.starts_with(start); });
         hash = join_text(parts, ",");
     }
@@ -60,7 +53,7 @@ void remove_scram(User& user, std::string_view start) {
 std::map<unsigned, uint32_t> scram_iterations_of(const User& user) {
     std::map<unsigned, uint32_t> found;
     for (const std::string& hash : user.passwords)
-        for (std::string_view part : parts_of(hash))
+        for (std::string_view part : wire::split(hash, ","))
             for (const unsigned bits : {256u, 512u})
                 if (take_prefix(part, std::string(kScramStart) + std::to_string(bits) + '$'))
                     found[bits] = to_number<uint32_t>(part.substr(0, part.find('$'))).value_or(0);

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "core/users/rules.h"
+#include "wire/text.h"
 
 namespace asterias::users {
 namespace {
@@ -69,17 +70,11 @@ struct MosquittoAcl {
     std::map<std::string, std::string, std::less<>> users;
 };
 
-std::string_view without_blanks(std::string_view text) {
-    constexpr std::string_view kSpaces = " \t\r";
-    text.remove_prefix(std::min(text.find_first_not_of(kSpaces), text.size()));
-    return text.substr(0, text.find_last_not_of(kSpaces) + 1);
-}
+std::string_view without_blanks(std::string_view text) { return wire::strip(text, " \t\r"); }
 
 // Removes the text up to the separator from `rest`, and returns it.
 std::string_view take_until(std::string_view& rest, char separator) {
-    const std::string_view first = rest.substr(0, rest.find(separator));
-    rest.remove_prefix(std::min(first.size() + 1, rest.size()));
-    return without_blanks(first);
+    return without_blanks(wire::take_until(rest, separator));
 }
 
 std::unexpected<Error> wrong_line(const char* file, size_t number, std::string_view why) {

@@ -12,6 +12,7 @@
 #include "core/users/kafka.h"
 #include "core/users/mqtt.h"
 #include "core/users/rabbitmq.h"
+#include "wire/text.h"
 
 namespace asterias::users {
 namespace {
@@ -306,10 +307,7 @@ Result<void> check_user_name(std::string_view name) {
 }
 
 std::vector<std::string> split_rules(std::string_view text) {
-    std::vector<std::string> words;
-    for (size_t at = 0; (at = text.find_first_not_of(kBlanks, at)) != text.npos;)
-        at += words.emplace_back(text.substr(at, text.find_first_of(kBlanks, at) - at)).size();
-    return words;
+    return wire::split_words(text, kBlanks);
 }
 
 Result<std::vector<std::string>> join_selectors(std::span<const std::string> words) {

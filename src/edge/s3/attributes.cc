@@ -6,6 +6,7 @@
 #include "base/result.h"
 #include "edge/s3/transfer.h"
 #include "proto/http/url.h"
+#include "wire/text.h"
 
 namespace asterias::edge_s3 {
 namespace {
@@ -125,10 +126,7 @@ Checked<std::vector<std::string_view>> wanted_attributes(const s3::Request& requ
 std::optional<std::string> element_for(std::string_view header) {
     if (header.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != header.npos)
         return std::nullopt;
-    std::string name;
-    for (const char c : header)
-        name += name.empty() || name.back() == '-' ? upper_case({&c, 1})[0] : c;
-    return name;
+    return wire::capitalized_header(header);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "facet/flow/requests.h"
 #include "facet/names/path.h"
 #include "proto/http/message.h"
+#include "wire/text.h"
 
 namespace asterias::flow {
 namespace {
@@ -16,13 +17,6 @@ using json::Form;
 using ValueKind = json::Value::Kind;
 
 constexpr size_t kLabelBytesMost = 64, kPathBytesMost = 8192;
-
-bool is_label(std::string_view text) {
-    return !text.empty() && std::ranges::all_of(text, [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               c == '-' || c == '_';
-    });
-}
 
 std::string shown_briefly(std::string_view text) {
     return without_controls(text.substr(0, kLabelBytesMost));
@@ -51,7 +45,7 @@ int64_t read_ms(Form& form, std::string_view name, Duration usual, Duration leas
 void read_label(Form& form, std::string_view name, std::string& to) {
     form.require(name);
     form.text(name, to, kLabelBytesMost);
-    if (!is_label(to)) form.refuse(name, "takes only letters, digits, - and _");
+    if (!wire::is_word_with(to, "-_")) form.refuse(name, "takes only letters, digits, - and _");
 }
 
 // Returns the error in a command of a transaction, or an empty string if the command is valid.

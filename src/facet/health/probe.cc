@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/big_endian.h"
 #include "proto/http/url.h"
+#include "wire/text.h"
 
 namespace asterias::health {
 namespace {
@@ -55,17 +56,11 @@ std::string frame(Frame type, uint8_t flags, uint32_t stream, std::string_view p
            big_endian(stream, 4) + std::string(payload);
 }
 
-void append_varint(std::string& out, size_t number) {
-    for (; number >= 128; number >>= 7)
-        out += static_cast<char>(number | 128);
-    out += static_cast<char>(number);
-}
-
 // RFC 7541, section 5.2, without Huffman's code.
 void append_literal(std::string& out, std::string_view text) {
     constexpr size_t kPrefixMost = 127;
     out += static_cast<char>(std::min(text.size(), kPrefixMost));
-    if (text.size() >= kPrefixMost) append_varint(out, text.size() - kPrefixMost);
+    if (text.size() >= kPrefixMost) out += wire::varint_of(text.size() - kPrefixMost);
     out += text;
 }
 
@@ -83,7 +78,7 @@ std::string grpc_request(const Probe& probe) {
     }
     if (!probe.path.empty()) {
         message = "\x0A";  // field 1, with a length
-        append_varint(message, probe.path.size());
+        message += wire::varint_of(probe.path.size());
         message += probe.path;
     }
     return "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(Frame::Settings, 0, 0, "") +

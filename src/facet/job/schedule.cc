@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
-#include <ranges>
 #include <vector>
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "wire/text.h"
 
 namespace asterias::job {
 namespace {
@@ -128,14 +128,7 @@ int64_t Schedule::next_after(int64_t wall_ms) const {
 }
 
 Result<Schedule> read_schedule(std::string_view given) {
-    std::string text(given.substr(0, kScheduleBytesMost));
-    for (char& c : text)
-        c = c == '\t' || c == '\r' || c == '\n' ? ' '
-            : c >= 'A' && c <= 'Z'              ? static_cast<char>(c - 'A' + 'a')
-                                                : c;
-    std::vector<std::string> words;
-    for (const auto word : std::views::split(text, ' '))
-        if (!word.empty()) words.emplace_back(std::string_view(word));
+    auto words = wire::split_words(lower_case(given.substr(0, kScheduleBytesMost)), " \t\r\n");
     if (given.size() > kScheduleBytesMost) words.clear();
     if (words.size() == 2 && words[0] == "@every") return read_interval(words[1]);
     if (words.size() == 1 && words[0] == "@reboot") return Schedule::at_start();

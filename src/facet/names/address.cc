@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "facet/names/path.h"
+#include "wire/text.h"
 
 namespace asterias::names {
 namespace {
@@ -44,11 +45,6 @@ bool append_groups(std::string_view text, bool is_last, std::string& raw) {
         raw += {static_cast<char>(*number >> 8), static_cast<char>(*number)};
     }
     return true;
-}
-
-std::string_view without_spaces(std::string_view text) {
-    text.remove_prefix(std::min(text.size(), text.find_first_not_of(' ')));
-    return text.substr(0, text.find_last_not_of(' ') + 1);
 }
 
 }  // namespace
@@ -132,7 +128,7 @@ Result<Networks> Networks::parse(std::string_view text, bool is_on_loopback) {
     Networks networks;
     if (text == "none") return networks;
     for (const auto part : std::views::split(text, ',')) {
-        const std::string_view entry = without_spaces(std::string_view(part));
+        const std::string_view entry = wire::strip(std::string_view(part));
         const auto range = Network::parse(entry);
         if (!range)
             return fail(Errc::InvalidArgument,
@@ -161,11 +157,10 @@ Result<Owners> Owners::parse(std::string_view text) {
     Owners owners;
     if (text == "none") return owners;
     for (const auto part : std::views::split(text, ',')) {
-        const std::string_view entry = without_spaces(std::string_view(part));
+        const std::string_view entry = wire::strip(std::string_view(part));
         const size_t sign = entry.find('=');
-        const auto network = Network::parse(without_spaces(entry.substr(0, sign)));
-        const std::string_view name =
-            sign == entry.npos ? "" : without_spaces(entry.substr(sign + 1));
+        const auto network = Network::parse(wire::strip(entry.substr(0, sign)));
+        const std::string_view name = sign == entry.npos ? "" : wire::strip(entry.substr(sign + 1));
         if (!network || !is_name(name))
             return fail(Errc::InvalidArgument,
                         "takes none, or networks with the lower-case name of a service, such as "

@@ -5,16 +5,14 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "facet/names/path.h"
+#include "wire/text.h"
 
 namespace asterias::names {
 namespace {
 
 using Test = Condition::Test;
 
-bool is_name_character(char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("_-./").contains(c);
-}
+bool is_name_character(char c) { return wire::is_alphanumeric_or(c, "_-./"); }
 
 bool is_value_character(char c) { return !std::string_view(" \t,()=<>!\"'").contains(c); }
 

@@ -4,14 +4,12 @@
 
 #include "proto/http/message.h"
 #include "proto/http/request.h"
+#include "wire/text.h"
 
 namespace asterias::route {
 namespace {
 
-bool is_unreserved(char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-           c == '.' || c == '_' || c == '~';
-}
+bool is_unreserved(char c) { return wire::is_alphanumeric_or(c, "-._~"); }
 
 bool is_plain(std::string_view path) {
     for (size_t i = 1; i < path.size(); ++i) {

@@ -6,6 +6,9 @@
 #include <optional>
 #include <set>
 
+#include "base/ascii.h"
+#include "wire/text.h"
+
 namespace asterias::sql {
 namespace {
 
@@ -29,10 +32,7 @@ std::optional<Segment> segment_at_start_of(std::string_view name) {
 }
 
 std::string digits_of(uint64_t part) {
-    std::string text(kPartDigits, '0');
-    for (size_t i = kPartDigits; i-- > 0; part /= 16)
-        text[i] = "0123456789ABCDEF"[part % 16];
-    return text;
+    return upper_case(wire::zero_padded(static_cast<uint32_t>(part), kPartDigits, 16));
 }
 
 }  // namespace

@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/json proto/http)
+module(COLD DEPS base wire wire/json proto/http)

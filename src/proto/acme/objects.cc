@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "proto/http/request.h"
 #include "wire/json/json.h"
+#include "wire/text.h"
 
 namespace asterias::acme {
 namespace {
@@ -16,10 +17,6 @@ constexpr int64_t kPauseSecondsMost = int64_t{7} * 24 * 3600;
 constexpr int64_t kPollSecondsMost = 30;
 
 constexpr size_t kShownBytesMost = 500;
-
-bool is_letter_or_digit(char c) {
-    return (c >= '0' && c <= '9') || (lower_letter(c) >= 'a' && lower_letter(c) <= 'z');
-}
 
 std::string printable(std::string_view text) {
     return without_controls(text.substr(0, kShownBytesMost));
@@ -85,11 +82,7 @@ std::string to_base64url(std::string_view bytes) {
     return text;
 }
 
-bool is_base64url(std::string_view text) {
-    return !text.empty() && std::ranges::all_of(text, [](char c) {
-        return is_letter_or_digit(c) || c == '-' || c == '_';
-    });
-}
+bool is_base64url(std::string_view text) { return wire::is_word_with(text, "-_"); }
 
 std::string Problem::describe() const {
     if (type.empty()) return detail.empty() ? "no reason is given" : detail;

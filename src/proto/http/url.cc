@@ -2,16 +2,12 @@
 
 #include "base/ascii.h"
 #include "proto/http/message.h"
+#include "wire/text.h"
 
 namespace asterias::http {
 namespace {
 
 constexpr uint16_t kHttpPort = 80, kHttpsPort = 443;
-
-bool is_alphanumeric_or(char c, std::string_view others) {
-    return (c >= '0' && c <= '9') || (lower_letter(c) >= 'a' && lower_letter(c) <= 'z') ||
-           others.contains(c);
-}
 
 // Returns false if a percent sign begins no valid escape. Such a sign is copied.
 bool append_decoded(std::string& out, std::string_view text) {
@@ -71,7 +67,7 @@ std::optional<Endpoint> parse_endpoint(std::string_view text) {
     if (!server || server->host.empty() || !is_origin_target(target)) return std::nullopt;
     const std::string_view signs = url->authority.starts_with('[') ? ".:" : ".-_";
     for (const char c : server->host)
-        if (!is_alphanumeric_or(c, signs)) return std::nullopt;
+        if (!wire::is_alphanumeric_or(c, signs)) return std::nullopt;
     return Endpoint{*server, has_tls, url->authority, target};
 }
 
@@ -80,7 +76,7 @@ std::string percent_encoded(std::string_view text) {
     std::string out;
     for (const char c : text) {
         const auto byte = static_cast<uint8_t>(c);
-        if (is_alphanumeric_or(c, "-._~"))
+        if (wire::is_alphanumeric_or(c, "-._~"))
             out += c;
         else
             out.append({'%', kDigits[byte >> 4], kDigits[byte & 15]});

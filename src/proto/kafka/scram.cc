@@ -5,16 +5,10 @@
 
 #include "base/ascii.h"
 #include "wire/json/json.h"
+#include "wire/text.h"
 
 namespace asterias::kafka {
 namespace {
-
-// Removes the text up to the next comma, and that comma.
-std::string_view take_attribute(std::string_view& message) {
-    const std::string_view attribute = message.substr(0, message.find(','));
-    message.remove_prefix(std::min(attribute.size() + 1, message.size()));
-    return attribute;
-}
 
 // A name has =2C for a comma, and =3D for an equals sign. Like Kafka, this applies no SASLprep.
 std::optional<std::string> name_in(std::string_view attribute, std::string_view start) {
@@ -46,13 +40,14 @@ std::unexpected<Error> not_scram() {
 
 Result<ScramDialogue> ScramDialogue::begin(std::string_view message) {
     std::string_view rest = message;
-    const std::string_view binding = take_attribute(rest), actor = take_attribute(rest);
+    const std::string_view binding = wire::take_until(rest, ','),
+                           actor = wire::take_until(rest, ',');
     if (binding.starts_with("p=")) return fail(Errc::Unsupported, "channel binding is not offered");
     ScramDialogue dialogue;
     dialogue.header_ = message.substr(0, message.size() - rest.size());
     dialogue.said_ = rest;
-    const auto name = name_in(take_attribute(rest), "n=");
-    std::string_view nonce = take_attribute(rest);
+    const auto name = name_in(wire::take_until(rest, ','), "n=");
+    std::string_view nonce = wire::take_until(rest, ',');
     if ((binding != "n" && binding != "y") || !name || !take_prefix(nonce, "r=") ||
         !is_nonce(nonce))
         return not_scram();
@@ -60,7 +55,7 @@ Result<ScramDialogue> ScramDialogue::begin(std::string_view message) {
         return fail(Errc::Unsupported, "a user cannot act as another one");
     // Like Kafka, this ignores all other extensions.
     while (!rest.empty())
-        if (take_attribute(rest) == "tokenauth=true")
+        if (wire::take_until(rest, ',') == "tokenauth=true")
             return fail(Errc::Unsupported,
                         "delegation tokens are not offered; send a token of asterias user token as "
                         "the password of the mechanism PLAIN");
@@ -83,7 +78,8 @@ Result<ScramDialogue::Claim> ScramDialogue::read_claim(std::string_view message)
     if (end == message.npos) return not_scram();
     auto proof = json::from_base64(message.substr(end + 3));
     std::string_view rest = message.substr(0, end);
-    const std::string_view binding = take_attribute(rest), nonce = take_attribute(rest);
+    const std::string_view binding = wire::take_until(rest, ','),
+                           nonce = wire::take_until(rest, ',');
     // Some clients send the header "n,," here even if their first message had another one.
     if (!proof || (binding != "c=" + json::to_base64(header_) && binding != "c=biws"))
         return not_scram();

@@ -8,6 +8,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "proto/mqtt/topic.h"
+#include "wire/text.h"
 
 namespace asterias::mqtt {
 namespace {
@@ -36,15 +37,10 @@ std::unexpected<Error> invalid(std::string why) {
     return fail(Errc::InvalidArgument, std::move(why));
 }
 
-std::string_view without_blanks(std::string_view text) {
-    text.remove_prefix(std::min(text.size(), text.find_first_not_of(kBlanks)));
-    return text.substr(0, text.find_last_not_of(kBlanks) + 1);
-}
-
 // Requires: `rest` does not begin with a blank.
 std::string_view take_word(std::string_view& rest) {
     const std::string_view word = rest.substr(0, rest.find_first_of(kBlanks));
-    rest = without_blanks(rest.substr(word.size()));
+    rest = wire::strip(rest.substr(word.size()), kBlanks);
     return word;
 }
 
@@ -53,7 +49,7 @@ std::string take_topic(std::string_view& rest) {
     const size_t end = rest.starts_with('"') ? rest.find('"', 1) : rest.npos;
     if (end == rest.npos) return std::string(take_word(rest));
     std::string topic(rest.substr(1, end - 1));
-    rest = without_blanks(rest.substr(end + 1));
+    rest = wire::strip(rest.substr(end + 1), kBlanks);
     return topic;
 }
 
@@ -220,7 +216,7 @@ Result<std::string> bridge_section(std::string_view file, std::string_view name)
     std::vector<std::string> names;
     bool is_inside = false;
     for (const auto part : std::views::split(file, '\n')) {
-        const std::string_view line = without_blanks(std::string_view(part));
+        const std::string_view line = wire::strip(std::string_view(part), kBlanks);
         if (std::string_view rest = line; take_word(rest) == "connection")
             is_inside = names.emplace_back(take_word(rest)) == name;
         else if (is_inside && !line.empty() && !line.starts_with('#'))
@@ -237,7 +233,7 @@ Result<Bridge> read_bridge(std::string_view name, std::string_view settings) {
         return invalid("the settings of a bridge have at most 32 KiB (mqtt-bridge-bytes-max)");
     BridgeReader reader{{.name = std::string(name)}};
     for (const auto part : std::views::split(settings, '\n')) {
-        std::string_view rest = without_blanks(std::string_view(part));
+        std::string_view rest = wire::strip(std::string_view(part), kBlanks);
         const std::string_view key = take_word(rest);
         TRY(reader.take(key, rest));
     }

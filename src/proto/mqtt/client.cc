@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/result.h"
 #include "wire/big_endian_reader.h"
+#include "wire/text.h"
 
 namespace asterias::mqtt {
 namespace {
@@ -27,13 +28,7 @@ constexpr auto kWrongPassword = static_cast<Reason>(0x86);
 std::string counted(std::string_view bytes) { return big_endian(bytes.size(), 2).append(bytes); }
 
 // Puts the length before the bytes, as a variable byte integer.
-std::string measured(std::string_view bytes) {
-    std::string all;
-    size_t left = bytes.size();
-    for (; left >= 0x80; left >>= 7)
-        all += static_cast<char>(left | 0x80);
-    return (all += static_cast<char>(left)).append(bytes);
-}
+std::string measured(std::string_view bytes) { return wire::varint_of(bytes.size()).append(bytes); }
 
 std::string numbered(Property property, uint32_t value, size_t bytes) {
     return big_endian(std::to_underlying(property), 1) + big_endian(value, bytes);

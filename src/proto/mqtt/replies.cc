@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "wire/text.h"
+
 namespace asterias::mqtt {
 namespace {
 
@@ -11,14 +13,6 @@ std::string u16_of(size_t value) {
 }
 std::string u32_of(size_t value) { return u16_of(value >> 16) + u16_of(value); }
 std::string text_of(std::string_view text) { return u16_of(text.size()).append(text); }
-
-std::string varint_of(size_t value) {
-    std::string bytes;
-    for (; value >= 0x80; value >>= 7)
-        bytes += static_cast<char>(value | 0x80);
-    bytes += static_cast<char>(value);
-    return bytes;
-}
 
 // The return code of version 3, or 0 if it has none.
 int old_code_of(Reason reason) {
@@ -40,7 +34,7 @@ void Manner::add(const Options& options, const Message& message) {
 void Replies::write(Type type, std::string_view body) {
     const int flags = type == Type::PubRel ? 2 : 0;
     const std::string start =
-        byte_of(std::to_underlying(type) << 4 | flags) + varint_of(body.size());
+        byte_of(std::to_underlying(type) << 4 | flags) + wire::varint_of(body.size());
     out_.append(start);
     out_.append(body);
     if (traffic_) traffic_->add_sent(start.size() + body.size());
@@ -50,9 +44,9 @@ void Replies::write(Type type, std::string_view body) {
 std::string Replies::explanation(std::string_view why, size_t other_bytes) const {
     constexpr size_t kHeaderBytesMost = 16;
     if (why.empty() || kHeaderBytesMost + other_bytes + why.size() > terms_.packet_bytes_max)
-        return varint_of(0);
+        return wire::varint_of(0);
     const std::string all = byte_of(Property::ReasonText) + text_of(why);
-    return varint_of(all.size()) + all;
+    return wire::varint_of(all.size()) + all;
 }
 
 void Replies::accept(bool has_session, std::string_view assigned_id) {
@@ -64,7 +58,7 @@ void Replies::accept(bool has_session, std::string_view assigned_id) {
     if (terms_.imposed_keep_alive_s)
         all += byte_of(Property::ServerKeepAlive) + u16_of(terms_.imposed_keep_alive_s);
     if (!assigned_id.empty()) all += byte_of(Property::AssignedId) + text_of(assigned_id);
-    write(Type::ConnAck, start + varint_of(all.size()) + all);
+    write(Type::ConnAck, start + wire::varint_of(all.size()) + all);
 }
 
 void Replies::refuse(const Fault& fault) {
@@ -130,13 +124,13 @@ bool Replies::write_publish(const Message& message, std::string_view topic, cons
         if (message.expiry_s) own = byte_of(Property::MessageExpiry) + u32_of(*message.expiry_s);
         if (alias) own += byte_of(Property::Alias) + u16_of(alias);
         for (const uint32_t subscription : manner.subscription_ids)
-            own += byte_of(Property::SubscriptionId) + varint_of(subscription);
-        middle += varint_of(own.size() + message.properties.size()) + own;
+            own += byte_of(Property::SubscriptionId) + wire::varint_of(subscription);
+        middle += wire::varint_of(own.size() + message.properties.size()) + own;
     }
     const size_t length = 2 + topic.size() + middle.size() + message.payload.size() +
                           (terms_.is_v5() ? message.properties.size() : 0);
     std::string start = byte_of(0x30 | is_duplicate << 3 | manner.qos << 1 | int{manner.retain});
-    start += varint_of(length);
+    start += wire::varint_of(length);
     if (start.size() + length > terms_.packet_bytes_max) return false;
     if (traffic_) {
         traffic_->add_sent(start.size() + length);

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/ascii.h"
+#include "wire/text.h"
 
 namespace asterias::policy {
 namespace {
@@ -15,12 +16,6 @@ constexpr char16_t kStar = 256, kOneCharacter = 257, kNextVariable = 258;
 
 char16_t unit_of(char byte) { return static_cast<unsigned char>(byte); }
 bool is_literal(char16_t unit) { return unit < kStar; }
-
-std::string_view without_spaces(std::string_view text) {
-    while (text.starts_with(' '))
-        text.remove_prefix(1);
-    return text.substr(0, text.find_last_not_of(' ') + 1);
-}
 
 Truth match_units(std::u16string_view units, std::string_view text, bool ignores_case,
                   int64_t& steps_left) {
@@ -197,8 +192,8 @@ Result<void> Pattern::add_variable(std::string_view inside) {
         return {};
     }
     const size_t comma = std::min(inside.find(','), inside.size());
-    std::string key = lower_case(without_spaces(inside.substr(0, comma)));
-    const std::string_view rest = without_spaces(inside.substr(std::min(comma + 1, inside.size())));
+    std::string key = lower_case(wire::strip(inside.substr(0, comma)));
+    const std::string_view rest = wire::strip(inside.substr(std::min(comma + 1, inside.size())));
     const bool has_fallback = rest.size() >= 2 && rest.starts_with('\'') && rest.ends_with('\'');
     const auto source = source_of(key);
     if (!source || (!rest.empty() && !has_fallback))

@@ -1,1 +1,1 @@
-module(DEPS base wire/json)
+module(DEPS base wire wire/json)

@@ -1,12 +1,11 @@
 #include "proto/s3/dates.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
-#include <cstdio>
 
 #include "proto/http/message.h"
 #include "proto/http/request.h"
+#include "wire/text.h"
 
 namespace asterias::s3 {
 
@@ -57,17 +56,7 @@ std::optional<int64_t> parse_iso_date(std::string_view text) {
     return zone[0] == '+' ? *second - offset : *second + offset;
 }
 
-std::string iso_date_of(int64_t second) {
-    const chrono::sys_seconds moment{chrono::seconds(second)};
-    const auto day = chrono::floor<chrono::days>(moment);
-    const chrono::year_month_day date(day);
-    const auto of_day = static_cast<int>((moment - day).count());
-    std::array<char, 48> text{};
-    std::snprintf(text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02d.000Z",
-                  static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-                  static_cast<unsigned>(date.day()), of_day / 3600, of_day / 60 % 60, of_day % 60);
-    return text.data();
-}
+std::string iso_date_of(int64_t second) { return wire::iso_time_of(second * 1000); }
 
 std::string exact_date_of(int64_t ms) {
     std::string text = iso_date_of(ms / 1000);

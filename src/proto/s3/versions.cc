@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "proto/http/url.h"
 #include "proto/s3/dates.h"
+#include "wire/text.h"
 
 namespace asterias::s3 {
 namespace {
@@ -43,10 +44,7 @@ std::unexpected<Fault> invalid_tag(std::string why) {
     return fault(400, "InvalidTag", std::move(why));
 }
 
-bool is_tag_letter(char letter) {
-    return (letter >= 'a' && letter <= 'z') || (letter >= 'A' && letter <= 'Z') ||
-           (letter >= '0' && letter <= '9') || std::string_view(" +-=._:/@").contains(letter);
-}
+bool is_tag_letter(char letter) { return wire::is_alphanumeric_or(letter, " +-=._:/@"); }
 
 // Every character beyond ASCII counts as a letter.
 bool is_tag_text(std::string_view text, size_t characters_max) {

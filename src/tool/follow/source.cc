@@ -17,22 +17,16 @@
 #include "wire/errors/kinds.h"
 #include "wire/rdb/format.h"
 #include "wire/rdb/output.h"
+#include "wire/text.h"
 
 namespace asterias::app::follow {
 namespace {
 
 constexpr Duration kSourceEntryTime = seconds(5);
 
-std::vector<std::string_view> pieces_of(std::string_view text, char separator) {
-    std::vector<std::string_view> pieces;
-    for (const auto piece : std::views::split(text, separator))
-        pieces.emplace_back(piece);
-    return pieces;
-}
-
 // IP:PORT[@BUS_PORT[,HOSTNAME]]. An IPv6 address has no brackets here.
 port::Address node_address(std::string_view text, bool prefers_name) {
-    const auto pieces = pieces_of(text, ',');
+    const auto pieces = wire::split(text, ",");
     text = text.substr(0, text.find_first_of("@,"));
     const size_t colon = text.rfind(':');
     const bool is_named = prefers_name && pieces.size() > 1 && !pieces[1].empty();
@@ -302,10 +296,10 @@ Result<NodeList> NodeList::parse(std::string_view text, const port::Address& ask
     constexpr size_t kAddress = 1, kFlags = 2, kEpoch = 6, kFirstSlots = 8;
     NodeList list;
     std::multimap<size_t, Shard> ordered;
-    for (std::string_view line : pieces_of(text, '\n')) {
+    for (std::string_view line : wire::split(text, "\n")) {
         line = line.substr(0, line.find_last_not_of(" \r") + 1);
         if (line.empty()) continue;
-        const auto words = pieces_of(line, ' ');
+        const auto words = wire::split(line, " ");
         Shard shard;
         if (words.size() < kFirstSlots ||
             !std::ranges::all_of(words | std::views::drop(kFirstSlots),

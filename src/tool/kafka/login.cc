@@ -7,15 +7,12 @@
 
 #include "client/console/secret.h"
 #include "proto/http/url.h"
+#include "wire/text.h"
 
 namespace asterias::app::from_kafka {
 namespace {
 
 constexpr std::string_view kBlanks = " \t\f\r";
-
-void skip_any(std::string_view& text, std::string_view letters) {
-    text.remove_prefix(std::min(text.find_first_not_of(letters), text.size()));
-}
 
 // Removes the text up to the first unescaped letter of `ends`, and returns it without escapes.
 Result<std::string> take_until(std::string_view& text, std::string_view ends) {
@@ -28,7 +25,7 @@ Result<std::string> take_until(std::string_view& text, std::string_view ends) {
             taken += letter;
         } else if (letter == '\r' || letter == '\n') {
             if (letter == '\r' && text.starts_with('\n')) text.remove_prefix(1);
-            skip_any(text, kBlanks);
+            wire::skip_any(text, kBlanks);
         } else if (letter == 'u') {
             return fail(Errc::InvalidArgument,
                         "--source-config has a \\u escape; write the character in UTF-8");
@@ -48,17 +45,18 @@ std::optional<std::string> take_property(Properties& properties, const std::stri
 // The text is the name of a module, a flag, options of the form name="value", and a semicolon.
 Result<> translate_jaas(Properties& properties, std::string_view text) {
     constexpr std::string_view kSpaces = " \t\n";
-    skip_any(text, kSpaces);
+    wire::skip_any(text, kSpaces);
     const std::string module_name = TRY(take_until(text, kSpaces));
     if (!module_name.ends_with(".PlainLoginModule") && !module_name.ends_with(".ScramLoginModule"))
         return fail(Errc::InvalidArgument,
                     "sasl.jaas.config is understood only for PLAIN and SCRAM. For Kerberos or "
                     "OAuth, write the properties of librdkafka into --source-config");
-    for (skip_any(text, kSpaces); !text.empty() && text[0] != ';'; skip_any(text, kSpaces)) {
+    for (wire::skip_any(text, kSpaces); !text.empty() && text[0] != ';';
+         wire::skip_any(text, kSpaces)) {
         const std::string name = TRY(take_until(text, " \t\n=;"));
-        skip_any(text, kSpaces);
+        wire::skip_any(text, kSpaces);
         if (!text.starts_with('=')) continue;
-        skip_any(text, " \t\n=");
+        wire::skip_any(text, " \t\n=");
         const bool is_quoted = text.starts_with('"') || text.starts_with('\'');
         const std::string_view ends = is_quoted ? text.substr(0, 1) : " \t\n;";
         text.remove_prefix(is_quoted);
@@ -154,15 +152,15 @@ Result<> add_password(Properties& properties, const AccessOptions& options) {
 
 Result<Properties> read_properties(std::string_view text) {
     Properties properties;
-    for (skip_any(text, " \t\f\r\n"); !text.empty(); skip_any(text, " \t\f\r\n")) {
+    for (wire::skip_any(text, " \t\f\r\n"); !text.empty(); wire::skip_any(text, " \t\f\r\n")) {
         if (text[0] == '#' || text[0] == '!') {
             text.remove_prefix(std::min(text.find('\n'), text.size()));
             continue;
         }
         const std::string name = TRY(take_until(text, "=: \t\f\r\n"));
-        skip_any(text, kBlanks);
+        wire::skip_any(text, kBlanks);
         text.remove_prefix(text.starts_with('=') || text.starts_with(':'));
-        skip_any(text, kBlanks);
+        wire::skip_any(text, kBlanks);
         properties[name] = TRY(take_until(text, "\r\n"));
     }
     return properties;

@@ -12,6 +12,7 @@
 #include "client/console/text.h"
 #include "client/files/files.h"
 #include "client/files/local_file.h"
+#include "wire/text.h"
 
 namespace asterias::mapreduce {
 namespace {
@@ -20,10 +21,7 @@ using app::LocalFile;
 
 constexpr const char* kSuccessName = "_SUCCESS";
 
-std::string part_name(size_t number) {
-    const std::string digits = std::to_string(number);
-    return "part-" + std::string(5 - std::min<size_t>(5, digits.size()), '0') + digits;
-}
+std::string part_name(size_t number) { return "part-" + wire::zero_padded(number, 5); }
 
 // The name begins with an underscore, so no job reads the folder as a part of its input.
 std::string hidden_beside(const std::string& path) {

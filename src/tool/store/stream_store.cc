@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <deque>
 #include <filesystem>
 #include <future>
@@ -12,6 +11,7 @@
 #include "tool/store/rclone.h"
 #include "tool/store/threaded_store.h"
 #include "wire/reader.h"
+#include "wire/text.h"
 #include "wire/writer.h"
 
 namespace asterias::app {
@@ -21,12 +21,6 @@ constexpr uint8_t kTicketFormat = 1;
 constexpr std::array<std::string_view, 10> kRemoteTypes = {
     "s3",    "b2",     "azureblob", "gcs", "google cloud storage",
     "swift", "webdav", "sftp",      "ftp", "smb"};
-
-bool has_only(std::string_view text, std::string_view signs) {
-    return !text.empty() && std::ranges::all_of(text, [signs](unsigned char c) {
-        return std::isalnum(c) || signs.contains(static_cast<char>(c));
-    });
-}
 
 Result<> check_remote(const std::string& name, const Ticket::Settings& settings) {
     const auto refuse = [&name](const std::string& why) {
@@ -40,7 +34,7 @@ Result<> check_remote(const std::string& name, const Ticket::Settings& settings)
                       "gcs, swift, webdav, sftp, ftp or smb");
     for (const auto& [key, value] : settings) {
         // rclone receives the keys in upper case, so TYPE would stand for the type.
-        if (!has_only(key, "_") || lower_case(key) != key || value.contains('\0'))
+        if (!wire::is_word_with(key, "_") || lower_case(key) != key || value.contains('\0'))
             return refuse("has an invalid setting");
         if (key.contains("command") || key == "ssh" || key == "unix_socket")
             return refuse("has the setting " + key +
@@ -155,7 +149,7 @@ Result<> check_ticket(const Ticket& ticket) {
     }
     const std::string name = remote_name(target);
     // Users see the target, so it may not be one of rclone's connection strings, which have keys.
-    if (!has_only(name, "_-. +@"))
+    if (!wire::is_word_with(name, "_-. +@"))
         return fail(Errc::InvalidArgument,
                     "a schedule takes the name of a remote, without settings. Set up the remote "
                     "with rclone config, and write rclone:REMOTE:PATH");

@@ -1,9 +1,6 @@
 #include "facet/file/events/calls.h"
 
 #include <algorithm>
-#include <array>
-#include <chrono>
-#include <cstdio>
 #include <utility>
 
 #include "base/ascii.h"
@@ -11,6 +8,7 @@
 #include "base/text.h"
 #include "proto/http/url.h"
 #include "wire/json/writer.h"
+#include "wire/text.h"
 
 namespace asterias::file {
 namespace {
@@ -46,20 +44,6 @@ bool selects_event(std::string_view selector, std::string_view name) {
 
 constexpr std::string_view kEventRegion = "us-east-1";
 
-std::string event_time(int64_t ms) {
-    namespace chrono = std::chrono;
-    const chrono::sys_time<chrono::milliseconds> moment{chrono::milliseconds(ms)};
-    const auto day = chrono::floor<chrono::days>(moment);
-    const chrono::year_month_day date(day);
-    const auto of_day = static_cast<int>((moment - day).count());
-    std::array<char, 64> text{};
-    std::snprintf(text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ",
-                  static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-                  static_cast<unsigned>(date.day()), of_day / 3'600'000, of_day / 60'000 % 60,
-                  of_day / 1000 % 60, of_day % 1000);
-    return text.data();
-}
-
 // Both stores encode a key as the value of a form, but only MinIO also escapes slashes.
 std::string encoded_key(const Event& event) {
     std::string text;
@@ -74,14 +58,6 @@ std::string encoded_key(const Event& event) {
     return text;
 }
 
-// Turns "x-amz-meta-name" into "X-Amz-Meta-Name".
-std::string capitalized_header(std::string_view name) {
-    std::string text;
-    for (const char& letter : name)
-        text += text.empty() || text.back() == '-' ? upper_case({&letter, 1}).front() : letter;
-    return text;
-}
-
 json::Object object_of_event(const Event& event) {
     json::Object object, metadata;
     object.add("key", encoded_key(event));
@@ -89,7 +65,7 @@ json::Object object_of_event(const Event& event) {
     for (const auto& [name, value] : event.metadata) {
         const bool is_type = name == "content-type";
         if (is_type) object.add("contentType", value);
-        metadata.add(is_type ? name : capitalized_header(name), value);
+        metadata.add(is_type ? name : wire::capitalized_header(name), value);
     }
     if (!metadata.empty()) object.add("userMetadata", metadata);
     if (event.version_id != kLatest) object.add("versionId", version_text(event.version_id));
@@ -161,7 +137,7 @@ std::string json_of(const Event& event) {
     record.add("eventVersion", event_version(event))
         .add("eventSource", event.is_minio ? "minio:s3" : "aws:s3")
         .add("awsRegion", kEventRegion)
-        .add("eventTime", event_time(event.time_ms))
+        .add("eventTime", wire::iso_time_of(event.time_ms))
         .add("eventName", event.is_minio ? event.name : event.name.substr(event.name.find(':') + 1))
         .merge(origin_of_event(event))
         .add("s3", subject);
