@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <optional>
 
+#include "base/text.h"
 #include "proto/cli/command.h"
 #include "sim/mutants.h"
 #include "sim/scenarios.h"
@@ -25,9 +26,7 @@ struct Asked {
 };
 
 std::string footer(const std::string& program) {
-    std::string names;
-    for (const HouseScenario& scenario : house_scenarios())
-        names += (names.empty() ? "" : ", ") + std::string(scenario.name);
+    const std::string names = join_text(house_scenarios(), ", ", &HouseScenario::name);
     return "The command prints the medians of all seeds, the required minima, and how often each "
            "fault happened.\n"
            "For each seed that fails, it prints the command that replays it, and the shortest "

@@ -3,6 +3,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/text.h"
+
 namespace asterias::sim {
 
 std::string summary(const HouseScenario& scenario) {
@@ -18,11 +20,9 @@ std::string summary(const HouseScenario& scenario) {
 }
 
 Result<std::string> scenario_text(const std::string& name_or_path) {
-    std::string names;
-    for (const HouseScenario& scenario : house_scenarios()) {
+    for (const HouseScenario& scenario : house_scenarios())
         if (scenario.name == name_or_path) return std::string(scenario.text);
-        names += (names.empty() ? "" : ", ") + std::string(scenario.name);
-    }
+    const std::string names = join_text(house_scenarios(), ", ", &HouseScenario::name);
     std::ifstream file(name_or_path);
     std::ostringstream text;  // takes a directory for an empty file, where iterators would throw
     if (!file || !(text << file.rdbuf()))

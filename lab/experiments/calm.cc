@@ -4,6 +4,7 @@
 // The test is conservative: a command that is not known to be monotone needs coordination.
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "core/dynamo/effects.h"
 #include "lab/experiments/experiments.h"
 #include "proto/resp/command_table.h"

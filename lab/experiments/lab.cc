@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "lab/experiments/experiments.h"
 
 namespace asterias::lab {

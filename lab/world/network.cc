@@ -54,13 +54,6 @@ Duration extra_delay(Prng& prng) {
 
 }  // namespace
 
-std::string lower_case(std::string_view text) {
-    std::string lower(text);
-    for (char& c : lower)
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    return lower;
-}
-
 Result<Faults> parse_faults(std::string_view text, std::string_view allowed) {
     Faults faults;
     for (const std::string& word : words_of(text)) {
@@ -103,9 +96,7 @@ Result<uint64_t> parse_count(std::string_view option, std::string_view text) {
     for (size_t tail = 4; tail < digits.size(); tail += 3)
         if (std::string_view(",_ ").contains(digits[digits.size() - tail]))
             digits.erase(digits.size() - tail, 1);
-    uint64_t count = 0;
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), count);
-    if (error == std::errc() && end == digits.data() + digits.size()) return count;
+    if (const auto count = to_number(digits)) return *count;
     return fail(Errc::InvalidArgument, std::string(option) +
                                            " takes a whole number, such as 5 or 10000, not '" +
                                            std::string(text) + "'");

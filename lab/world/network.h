@@ -56,7 +56,6 @@ std::string describe(const Faults& faults);
 Result<uint64_t> parse_count(std::string_view option, std::string_view text);
 // "3,2,2"
 Result<Quorums> parse_quorums(std::string_view text, size_t members);
-std::string lower_case(std::string_view text);
 
 }  // namespace asterias::lab
 

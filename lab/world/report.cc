@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <numeric>
 
+#include "base/text.h"
+
 namespace asterias::lab {
 namespace {
 
@@ -90,10 +92,7 @@ std::string describe(const Report& report) {
 }
 
 std::string joined(const std::vector<std::string>& words, std::string_view separator) {
-    std::string text;
-    for (const std::string& word : words)
-        text.append(&word == words.data() ? "" : separator).append(word);
-    return text;
+    return join_text(words, separator);
 }
 
 double Sample::mean() const {

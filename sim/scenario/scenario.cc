@@ -4,6 +4,7 @@
 #include <array>
 #include <map>
 
+#include "base/text.h"
 #include "sim/check/checks.h"
 #include "sim/scenario/params.h"
 #include "sim/scenario/text.h"
@@ -23,12 +24,7 @@ constexpr std::array<std::string_view, 13> kWorkloadKinds = {
     "kv",          "counter", "pairs",   "order", "spans", "hashes",        "sets",
     "sorted_sets", "queues",  "scripts", "lists", "bank",  "scripted_lists"};
 
-std::string joined(auto&& words) {
-    std::string out;
-    for (const std::string_view word : words)
-        out += (out.empty() ? "" : ", ") + std::string(word);
-    return out;
-}
+std::string joined(auto&& words) { return join_text(words, ", "); }
 
 // Visitor: takes the values of key=value words; the first error stays.
 class Taker {

@@ -2,14 +2,14 @@
 
 #include <sstream>
 
+#include "base/big_endian.h"
+
 namespace asterias::sim {
 namespace {
 
 constexpr size_t kUnansweredMost = 8;
 
-std::string two_bytes(size_t number) {
-    return {static_cast<char>(number >> 8), static_cast<char>(number)};
-}
+std::string two_bytes(size_t number) { return big_endian(number, 2); }
 std::string mqtt_text(const std::string& text) { return two_bytes(text.size()) + text; }
 // Requires: the body has less than 128 bytes.
 std::string mqtt_packet(mqtt::Type type, int flags, const std::string& body) {

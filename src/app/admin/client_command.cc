@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "app/admin/command.h"
+#include "base/text.h"
 #include "client/console/text.h"
 #include "edge/shared/limits.def"
 #include "edge/shared/users/sight.h"
@@ -26,13 +27,9 @@ Result<admin::ClientQuery> client_query_of(const Arguments& arguments) {
     admin::ClientQuery query{
         arguments.text("protocol"), arguments.text("name"), arguments.text("search"),
         std::min<uint64_t>(limit ? limit : kClientsShown, edge::kClientsListedMax)};
-    if (query.protocol.empty()) return query;
-    std::string names;
-    for (const std::string& name : client_protocols()) {
-        if (name == query.protocol) return query;
-        names.append(names.empty() ? "" : ", ").append(name);
-    }
-    return fail(Errc::InvalidArgument, "protocol must be one of " + names);
+    const auto protocols = client_protocols();
+    if (query.protocol.empty() || std::ranges::count(protocols, query.protocol) > 0) return query;
+    return fail(Errc::InvalidArgument, "protocol must be one of " + join_text(protocols, ", "));
 }
 
 // The nodes take turns, so that a list that is cut off shows clients of each.

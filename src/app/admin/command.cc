@@ -1,7 +1,8 @@
 #include "app/admin/command.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/ascii.h"
 
 namespace asterias::app {
 
@@ -34,13 +35,6 @@ Result<const Operation*> AdminCommand::operation_for(bool changes, const std::st
     return fail(Errc::InvalidArgument, "op must be " + names + ", not '" + op + "'");
 }
 
-std::optional<uint64_t> whole_number(std::string_view text) {
-    uint64_t number = 0;
-    const auto [end, ec] = std::from_chars(text.begin(), text.end(), number);
-    if (text.empty() || ec != std::errc() || end != text.end()) return std::nullopt;
-    return number;
-}
-
 std::string Arguments::text(const std::string& name) const {
     const auto value = values.find(name);
     return value == values.end() ? "" : value->second;
@@ -53,7 +47,7 @@ Result<std::string> Arguments::required(const std::string& name) const {
 
 Result<uint64_t> Arguments::number(const std::string& name) const {
     if (!has(name)) return 0;
-    if (const auto value = whole_number(text(name))) return *value;
+    if (const auto value = to_number(text(name))) return *value;
     return fail(Errc::InvalidArgument, name + ": '" + text(name) + "' is not a number");
 }
 

@@ -21,9 +21,6 @@ namespace asterias::app {
 // The values of the parameters of an operator command, as the query of its HTTP request has them.
 // An empty value is the same as none. Threading: a value.
 
-// Decimal digits and nothing else.
-std::optional<uint64_t> whole_number(std::string_view text);
-
 struct Arguments {
     std::map<std::string, std::string> values;
     std::string body{};  // of the request: for a secret, which a query would take into logs

@@ -6,6 +6,7 @@
 
 #include "app/admin/invocation.h"
 #include "app/admin/key_names.h"
+#include "base/ascii.h"
 #include "base/units/units.h"
 #include "client/console/text.h"
 #include "core/catalogue/partitions.h"
@@ -209,7 +210,7 @@ Result<std::vector<NodeId>> nodes_in(const Arguments& arguments, const std::stri
     const std::string numbers = arguments.text(name);
     std::vector<NodeId> nodes;
     for (std::string_view rest = numbers; !rest.empty();) {
-        const auto number = whole_number(wire::take_until(rest, ','));
+        const auto number = to_number(wire::take_until(rest, ','));
         if (!number || !*number)
             return invalid(name + ": '" + numbers +
                            "' is not a list of node numbers, such as 1,2,3");
@@ -285,7 +286,7 @@ Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& chang
         change.history_ms = millis;
     }
     if (const std::string text = arguments.text("history_bytes"); !text.empty()) {
-        change.history_bytes = whole_number(text);
+        change.history_bytes = to_number(text);
         if (change.history_bytes < least.bytes || change.history_bytes > most.bytes)
             return invalid("history_bytes: takes " + units::text_of_bytes(least.bytes) + " to " +
                            units::text_of_bytes(most.bytes) + ", not " + text + " bytes");
@@ -295,7 +296,7 @@ Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& chang
 
 Result<uint32_t> partitions_in(const std::string& text) {
     if (resp::equals_ignoring_case("auto", text)) return 0;
-    const auto number = whole_number(text);
+    const auto number = to_number(text);
     if (number && *number >= 1 && *number <= catalogue::kPartitionsMax)
         return static_cast<uint32_t>(*number);
     return invalid("partitions: takes auto or a number from 1 to " +
@@ -317,7 +318,7 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
         return invalid("restore: it is too long");
     change.name = TRY(arguments.required("name"));
     if (const std::string text = arguments.text("bytes_max"); !text.empty()) {
-        change.bytes_max = whole_number(text);
+        change.bytes_max = to_number(text);
         if (!change.bytes_max) return invalid("bytes_max: '" + text + "' is not a number of bytes");
     }
     if (const std::string text = arguments.text("evict"); !text.empty()) {
@@ -335,7 +336,7 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
     change.on = TRY(nodes_in(arguments, "on"));
     change.auto_copies = arguments.text("copies") == "auto";
     if (const std::string text = arguments.text("copies"); !text.empty() && !change.auto_copies) {
-        const auto copies = whole_number(text);
+        const auto copies = to_number(text);
         if (!copies || *copies < 1 || *copies > catalogue::kCopiesMax)
             return invalid("copies: '" + text + "' is not a number from 1 to " +
                            std::to_string(catalogue::kCopiesMax));

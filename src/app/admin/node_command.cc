@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "app/admin/invocation.h"
+#include "base/ascii.h"
 #include "base/text.h"
 #include "client/console/text.h"
 #include "runtime/epoll/host.h"
@@ -23,7 +24,7 @@ Result<node::NodeChange> node_change_of(const Arguments& arguments) {
                                           {"remove", What::Remove},
                                           {"cancel", What::Cancel},
                                           {"move", What::Move}};
-    const auto number = whole_number(arguments.text("node"));
+    const auto number = to_number(arguments.text("node"));
     if (!number)
         return fail(
             Errc::InvalidArgument,

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "app/admin/invocation.h"
+#include "base/ascii.h"
 #include "base/text.h"
 #include "client/console/json_output.h"
 #include "service/cluster/services.h"
@@ -27,7 +28,7 @@ std::set<std::string> listed_words(const std::string& text) {
 Result<std::set<NodeId>> listed_nodes(const std::string& text) {
     std::set<NodeId> nodes;
     for (const std::string& word : listed_words(text)) {
-        const auto number = whole_number(word);
+        const auto number = to_number(word);
         if (!number)
             return fail(Errc::InvalidArgument,
                         "--stopped takes numbers of nodes, such as 2,3, not '" + word + "'");

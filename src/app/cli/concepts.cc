@@ -3,7 +3,6 @@
 #include "app/cli/concepts.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cstdio>
 #include <optional>
 
@@ -33,17 +32,11 @@ std::string plain(std::string_view markdown) {
     return out;
 }
 
-std::string lower(std::string text) {
-    for (char& c : text)
-        c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return text;
-}
-
 bool has(const Concept& c, const std::string& word) {
     if (!word.empty() && word.find_first_not_of("0123456789") == std::string::npos)
         return c.number == word;
     for (const auto* text : {&c.name, &c.expected, &c.state, &c.see, &c.proof, &c.where})
-        if (lower(*text).find(lower(word)) != std::string::npos) return true;
+        if (lower_case(*text).find(lower_case(word)) != std::string::npos) return true;
     return false;
 }
 

@@ -7,6 +7,7 @@
 #include "app/cli/hold_link.h"
 #include "app/names/commands.h"
 #include "app/names/limits.def"
+#include "base/ascii.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/text_file.h"
@@ -81,10 +82,7 @@ Result<std::string> call_method_of(const CallOptions& options) {
     if (!http::is_token(options.method))
         return fail(Errc::InvalidArgument, "--method takes a word such as GET or PUT, not '" +
                                                shown(options.method) + "'");
-    std::string method = options.method;
-    for (char& letter : method)
-        letter = static_cast<char>(std::toupper(letter));
-    return method;
+    return upper_case(options.method);
 }
 
 int may_have_run(const Caller& caller, const std::string& why) {

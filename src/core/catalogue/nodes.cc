@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/text.h"
+
 namespace asterias::catalogue {
 namespace {
 
@@ -116,10 +118,7 @@ Result<void> check_zone(std::string_view zone) {
 }
 
 std::string numbers_of(const Catalogue& catalogue) {
-    std::string out;
-    for (const Member& member : catalogue.nodes)
-        out += (out.empty() ? "" : ", ") + to_string(member.node);
-    return out;
+    return join_text(catalogue.nodes, ", ", [](const Member& one) { return to_string(one.node); });
 }
 
 uint32_t active_nodes(const Catalogue& catalogue) {

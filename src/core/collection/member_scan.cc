@@ -1,8 +1,8 @@
 #include "core/collection/member_scan.h"
 
-#include <charconv>
 #include <limits>
 
+#include "base/ascii.h"
 #include "base/glob.h"
 #include "core/store/span.h"
 
@@ -60,11 +60,8 @@ Reply scan_members(Run& run, Type type, Members::Values values,
 
 Reply scan_members(Run& run, Type type, const MemberScan& scan,
                    const std::function<Reply(const Bytes&)>& shown) {
-    const std::string_view from = run.c.values[0].view();
-    uint64_t cursor = 0;
-    const auto [end, wrong] = std::from_chars(from.data(), from.data() + from.size(), cursor);
-    if (from.empty() || wrong != std::errc{} || end != from.data() + from.size())
-        return Reply::error("ERR invalid cursor");
+    auto cursor = to_number(run.c.values[0].view());
+    if (!cursor) return Reply::error("ERR invalid cursor");
     Collection collection(run, 0, type);
     if (collection.is_other_type()) return Reply::error(kWrongType);
     if (collection.content().at_end()) return reply_of(0, Reply::list());
@@ -73,7 +70,7 @@ Reply scan_members(Run& run, Type type, const MemberScan& scan,
     const Glob pattern(options.pattern);
     Reply found = Reply::list();
     size_t bytes = 0;
-    for (const Member& member : scan(collection, cursor, options.count)) {
+    for (const Member& member : scan(collection, *cursor, options.count)) {
         if (options.matches && !pattern.matches(member.name.view())) continue;
         bytes += reply_bytes(member.name.size());
         if (!options.only_names) bytes += reply_bytes(member.value.size());
@@ -81,7 +78,7 @@ Reply scan_members(Run& run, Type type, const MemberScan& scan,
         found.items.push_back(Reply::bulk(member.name));
         if (shown && !options.only_names) found.items.push_back(shown(member.value));
     }
-    return reply_of(cursor, std::move(found));
+    return reply_of(*cursor, std::move(found));
 }
 
 std::optional<Reply> parse_chosen(const std::vector<Bytes>& arguments, std::string_view with,

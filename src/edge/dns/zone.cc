@@ -1,6 +1,5 @@
 #include "edge/dns/zone.h"
 
-#include <charconv>
 #include <ranges>
 
 #include "base/ascii.h"
@@ -43,14 +42,10 @@ std::optional<names::Ip> reversed_address(const dns::Name& name) {
     std::array<char, 16> raw{};
     for (size_t i = 0; i < digits; ++i) {
         const std::string_view label = name[digits - 1 - i];
-        const char* end = label.data() + label.size();
-        uint8_t number = 0;
-        const auto read = std::from_chars(label.data(), end, number, is_v4 ? 10 : 16);
-        if (read.ec != std::errc() || read.ptr != end ||
-            (label.size() > 1 && (!is_v4 || label[0] == '0')))
-            return std::nullopt;
+        const auto number = to_number<uint8_t>(label, is_v4 ? 10 : 16);
+        if (!number || (label.size() > 1 && (!is_v4 || label[0] == '0'))) return std::nullopt;
         char& byte = raw[is_v4 ? i : i / 2];
-        byte = static_cast<char>(uint8_t(byte) << 4 | number);
+        byte = static_cast<char>(uint8_t(byte) << 4 | *number);
     }
     return names::Ip::of({raw.data(), is_v4 ? 4 : raw.size()});
 }

@@ -32,12 +32,6 @@ constexpr std::pair<std::string_view, std::string_view> kNicknames[] = {
     {"@weekly", "0 0 * * 0"},  {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"},
     {"@annually", "0 0 1 1 *"}};
 
-bool cut_sign(std::string_view& text, char sign) {
-    if (!text.starts_with(sign)) return false;
-    text.remove_prefix(1);
-    return true;
-}
-
 std::string_view cut_word(std::string_view& text) {
     const auto word =
         text.substr(0, text.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz"));
@@ -56,9 +50,9 @@ std::optional<unsigned> value_of(const Field& field, std::string_view text) {
 // its range, and a range that runs backwards is empty.
 std::optional<uint64_t> cut_item(const Field& field, std::string_view& text) {
     std::optional<unsigned> first = field.least, last = field.most, step = 1;
-    if (!cut_sign(text, '*')) {
+    if (!take_prefix(text, "*")) {
         first = value_of(field, cut_word(text));
-        if (cut_sign(text, '-')) {
+        if (take_prefix(text, "-")) {
             const std::string_view word = cut_word(text);
             last = value_of(field, word);
             if (word == "sun" && last && first > 0u) last = field.most;
@@ -66,7 +60,7 @@ std::optional<uint64_t> cut_item(const Field& field, std::string_view& text) {
             last = first;
         }
     }
-    if (cut_sign(text, '/')) step = to_number<unsigned>(cut_word(text));
+    if (take_prefix(text, "/")) step = to_number<unsigned>(cut_word(text));
     if (!first || !last || !step || *step == 0) return std::nullopt;
     uint64_t bits = 0;
     for (uint64_t value = *first; value <= *last; value += *step)
@@ -87,7 +81,7 @@ Result<uint64_t> read_field(const Field& field, std::string_view text) {
                             ", as in *, 5, 1-5, */2 or 1,3, and not '" + without_controls(text) +
                             "'");
         all |= *bits;
-    } while (cut_sign(rest, ','));
+    } while (take_prefix(rest, ","));
     return all;
 }
 

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <ranges>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "facet/names/path.h"
 #include "wire/text.h"
@@ -16,13 +17,9 @@ constexpr std::array<uint8_t, kMappedBytes> kMapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0
 
 // Other programs read a decimal number with a leading zero as an octal one, so it is refused.
 std::optional<unsigned> digits_of(std::string_view text, int base, unsigned most) {
-    unsigned number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+    const auto number = to_number<unsigned>(text, base);
     const bool is_padded = base == 10 && text.size() > 1 && text[0] == '0';
-    if (error != std::errc() || end != text.data() + text.size() || text.size() > 4 || is_padded ||
-        number > most)
-        return std::nullopt;
-    return number;
+    return text.size() > 4 || is_padded || number > most ? std::nullopt : number;
 }
 
 bool append_dotted(std::string_view text, std::string& raw) {

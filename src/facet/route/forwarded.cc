@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/big_endian.h"
 #include "base/text.h"
 #include "facet/route/paths.h"
 #include "proto/http/message.h"
@@ -50,12 +51,7 @@ Result<ProxyHeader> read_version_1(std::string_view input) {
 }
 
 uint16_t big_endian_at(std::string_view bytes, size_t at) {
-    return static_cast<uint16_t>(static_cast<uint8_t>(bytes[at]) << 8 |
-                                 static_cast<uint8_t>(bytes[at + 1]));
-}
-
-void append_big_endian(std::string& out, size_t number) {
-    out += {static_cast<char>(number >> 8), static_cast<char>(number)};
+    return static_cast<uint16_t>(from_big_endian(bytes.substr(at, 2)));
 }
 
 Result<ProxyHeader> read_version_2(std::string_view input) {
@@ -102,11 +98,11 @@ std::string version_2_of(const std::optional<Endpoints>& both) {
     const size_t width = are_v4(*both) ? 4 : 16;
     out += {static_cast<char>(kProxyCommand),
             static_cast<char>((width == 4 ? kInet : kInet6) << 4 | kStream)};
-    append_big_endian(out, 2 * width + 4);
+    out += big_endian(2 * width + 4, 2);
     for (const names::Ip& address : {both->source.address, both->destination.address})
         out.append(address.bytes.end() - width, address.bytes.end());
-    append_big_endian(out, both->source.port);
-    append_big_endian(out, both->destination.port);
+    out += big_endian(both->source.port, 2);
+    out += big_endian(both->destination.port, 2);
     return out;
 }
 

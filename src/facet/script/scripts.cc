@@ -1,5 +1,4 @@
 // The commands EVAL, EVALSHA, FCALL and SCRIPT.
-#include <charconv>
 
 #include "base/ascii.h"
 #include "base/check.h"
@@ -214,10 +213,8 @@ std::optional<Bytes> take_place(ScriptHost& host, uint64_t cursor) {
 }
 
 Reply scan_keys(ScriptRun& script, const resp::Request& words) {
-    uint64_t cursor = 0;
-    const std::string_view digits = words[1].view();
-    const auto [end, error] = std::from_chars(digits.begin(), digits.end(), cursor);
-    if (error != std::errc() || end != digits.end()) return Reply::error("ERR invalid cursor");
+    const auto given = to_number(words[1].view());
+    if (!given) return Reply::error("ERR invalid cursor");
     Walk walk{.most = 10};
     for (size_t i = 2; i < words.size(); i += 2) {
         if (i + 1 == words.size()) return Reply::error(kSyntaxError);
@@ -235,12 +232,12 @@ Reply scan_keys(ScriptRun& script, const resp::Request& words) {
         }
     }
     require_all_keys(script, walk.pattern);  // the cursor may be that of a coordinator
-    auto place = take_place(script.host, cursor);
+    auto place = take_place(script.host, *given);
     if (!place) return Reply::error(kLostPlace);
     walk.from = std::move(*place);
     auto [keys, next] = list_keys(script, resp::CommandId::Scan, walk);
     if (keys.kind == Reply::Kind::Error) return std::move(keys);
-    cursor = next ? cursor_of(*next) : 0;
+    const uint64_t cursor = next ? cursor_of(*next) : 0;
     if (next) script.host.places[cursor] = std::move(*next);
     Reply reply = Reply::list();
     reply.items.push_back(Reply::bulk(Bytes::copy(std::to_string(cursor))));

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <ranges>
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "base/text.h"
 
@@ -197,11 +198,8 @@ std::optional<int64_t> amount_in(std::string_view text, Form form) {
 
 // A number from 0 to 1, in thousandths.
 std::optional<int64_t> ratio_in(std::string_view text) {
-    double ratio = 0;
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), ratio);
-    if (error != std::errc() || end != text.end() || !(ratio >= 0 && ratio <= 1) ||
-        text.size() > 32)
-        return std::nullopt;
+    const double ratio = to_number<double>(text).value_or(-1);
+    if (!(ratio >= 0 && ratio <= 1) || text.size() > 32) return std::nullopt;
     return static_cast<int64_t>(ratio * 1000);
 }
 

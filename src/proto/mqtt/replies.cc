@@ -2,15 +2,14 @@
 
 #include <algorithm>
 
+#include "base/big_endian.h"
 #include "wire/text.h"
 
 namespace asterias::mqtt {
 namespace {
 
 std::string byte_of(auto value) { return {static_cast<char>(value)}; }
-std::string u16_of(size_t value) {
-    return {static_cast<char>(value >> 8), static_cast<char>(value)};
-}
+std::string u16_of(size_t value) { return big_endian(value, 2); }
 std::string u32_of(size_t value) { return u16_of(value >> 16) + u16_of(value); }
 std::string text_of(std::string_view text) { return u16_of(text.size()).append(text); }
 

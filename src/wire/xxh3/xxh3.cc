@@ -3,17 +3,13 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/ascii.h"
 #include "base/big_endian.h"
 
 namespace asterias::xxh3 {
 
 std::string hex64(std::string_view bytes) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    const uint64_t hash = XXH3_64bits(bytes.data(), bytes.size());
-    std::string text;
-    for (int shift = 60; shift >= 0; shift -= 4)
-        text += kDigits[(hash >> shift) & 15];
-    return text;
+    return to_hex(big_endian(XXH3_64bits(bytes.data(), bytes.size())));
 }
 
 std::string raw128(std::string_view bytes) {

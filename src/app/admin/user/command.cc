@@ -134,7 +134,7 @@ Result<int64_t> seconds_of(const std::string& text) {
         {"s", 1}, {"min", 60}, {"h", 3600}, {"d", 86'400}};
     for (const auto& [unit, length] : kUnits)
         if (text.ends_with(unit))
-            if (const auto count = whole_number(text.substr(0, text.size() - unit.size()));
+            if (const auto count = to_number(text.substr(0, text.size() - unit.size()));
                 count && *count > 0 && *count < 1'000'000'000)
                 return static_cast<int64_t>(*count) * length;
     return fail(Errc::InvalidArgument, "expires takes a time such as 90s, 30min, 12h or 30d");

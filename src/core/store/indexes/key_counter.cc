@@ -4,6 +4,7 @@
 #include <bit>
 #include <utility>
 
+#include "base/big_endian.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "wire/reader.h"
@@ -88,9 +89,7 @@ Result<void> KeyCounter::load(const Bytes& key, const Bytes& value) {
         s.known = s.noted = in.u8();
         return in.ok() ? Result<void>() : fail(Errc::Corrupt, "key count");
     }
-    uint64_t hash = 0;
-    for (size_t i = kDatabaseBytes; i < kRowBytes; ++i)
-        hash = hash << 8 | key[i];
+    const uint64_t hash = from_big_endian(key.view().substr(0, kRowBytes).substr(kDatabaseBytes));
     const uint8_t flags = in.u8();
     const uint32_t prefix = in.u32();
     if (!in.ok()) return fail(Errc::Corrupt, "key count");

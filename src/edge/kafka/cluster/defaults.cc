@@ -1,7 +1,7 @@
 // The settings of brokers. A partition has one policy on all its replicas, so a value that is set
 // for single brokers takes effect only once every broker has that value.
-#include <charconv>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "edge/kafka/cluster/configs.h"
 #include "edge/kafka/cluster/listing.h"
@@ -39,12 +39,6 @@ const topic::SettingRow* row_with_default(std::string_view broker_name) {
     return nullptr;
 }
 
-std::optional<int64_t> whole_number_in(std::string_view text) {
-    int64_t number = 0;
-    const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-    return error == std::errc() && end == text.end() ? std::optional(number) : std::nullopt;
-}
-
 const std::string* value_for(const topic::Defaults& defaults, std::string_view broker,
                              std::string_view name) {
     const auto given = std::ranges::find(defaults.given, broker, &topic::Defaults::Given::broker);
@@ -71,7 +65,7 @@ void derive_effects(topic::Defaults& defaults, const std::vector<int32_t>& broke
             defaults.of_topics.push_back({std::string(row.name), *value});
     defaults.partitions.reset();
     if (const std::string* value = value_of(kPartitionsName))
-        defaults.partitions = static_cast<int32_t>(whole_number_in(*value).value_or(1));
+        defaults.partitions = static_cast<int32_t>(to_number<int64_t>(*value).value_or(1));
     defaults.creates_topics.reset();
     if (const std::string* value = value_of(kCreatesTopicsName))
         defaults.creates_topics = *value == "true";
@@ -90,7 +84,7 @@ Result<std::string> checked_value(const topic::Defaults& defaults, std::string_v
         return one.front().value;
     }
     std::string value = TRY(edited_value(edit, SettingType::String, ""));
-    const auto number = whole_number_in(value);
+    const auto number = to_number<int64_t>(value);
     if (edit.name == kCreatesTopicsName) {
         if (value == "true" || value == "false") return value;
         return fail(Errc::InvalidArgument, edit.name + " takes true or false");

@@ -1,5 +1,6 @@
 #include "edge/proxy/node/board.h"
 
+#include "base/text.h"
 #include "edge/proxy/limits.def"
 #include "service/names/view.h"
 
@@ -21,9 +22,7 @@ constexpr size_t kAloneKeysMax = kLinesMax;
 constexpr size_t kFindingsMax = 20, kNamedIds = 5;
 
 std::string listed(const std::vector<std::string>& ids) {
-    std::string all;
-    for (size_t i = 0; i < std::min(ids.size(), kNamedIds); ++i)
-        all += (i > 0 ? ", " : "") + ids[i];
+    std::string all = join_text(std::span(ids).first(std::min(ids.size(), kNamedIds)), ", ");
     return ids.size() > kNamedIds ? all + " and others" : all;
 }
 
