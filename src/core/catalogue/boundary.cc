@@ -182,12 +182,6 @@ uint8_t format_of(const Boundary& b) {
     return has_moved(b) ? kMovingFormat : b.restoring ? kRestoringFormat : kFormat;
 }
 
-void write_names(wire::Writer& out, const std::vector<std::string>& names) {
-    out.varint(names.size());
-    for (const auto& name : names)
-        out.bytes(name);
-}
-
 std::vector<std::string> read_names(wire::Reader& in) {
     std::vector<std::string> names;
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
@@ -234,9 +228,9 @@ Bytes encode(const Boundary& b) {
     const uint8_t format = format_of(b);
     out.u8(format);
     out.varint(b.generation).varint(b.since).u8(b.closed);
-    write_names(out, b.fenced);
+    members::write_member(out, b.fenced);
     if (format >= kMovingFormat) {
-        write_names(out, b.tracked);
+        members::write_member(out, b.tracked);
         write_move(out, b);
     }
     if (format == kRoleFormat) {

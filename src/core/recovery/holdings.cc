@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "wire/members.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -53,9 +54,8 @@ Bytes encode(const Holdings& holdings) {
     wire::Writer out;
     out.u8(kHoldingsFormat).u64(holdings.cluster.value).varint(holdings.node.value);
     out.u64(holdings.nonce).u8(static_cast<uint8_t>(holdings.life));
-    out.varint(holdings.generation).u8(holdings.busy).varint(holdings.connected.size());
-    for (const NodeId node : holdings.connected)
-        out.varint(node.value);
+    out.varint(holdings.generation).u8(holdings.busy);
+    members::write_member(out, holdings.connected);
     out.varint(holdings.copies.size());
     for (const Copy& copy : holdings.copies)
         write_copy(out, copy);
@@ -71,8 +71,7 @@ Result<Holdings> decode_holdings(const Bytes& bytes) {
         return fail(Errc::Unsupported, "holdings format " + std::to_string(format));
     Holdings holdings{ClusterId(in.u64()), NodeId(in.varint()), in.u64(), in.u8(),
                       in.varint(),         in.u8() != 0};
-    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
-        holdings.connected.emplace_back(in.varint());
+    members::read_member(in, holdings.connected);
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
         holdings.copies.push_back(TRY(read_copy(in)));
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {

@@ -1,6 +1,7 @@
 #include "core/transaction/ledger.h"
 
 #include "core/store/items.h"
+#include "wire/members.h"
 
 namespace asterias::txn {
 namespace {
@@ -16,23 +17,9 @@ Bytes key_of(GroupId group, uint8_t kind, const Id& id) {
     return out.take();
 }
 
-void write_groups(wire::Writer& out, const std::vector<GroupId>& groups) {
-    out.varint(groups.size());
-    for (const GroupId group : groups)
-        out.varint(group.value);
-}
-
-std::vector<GroupId> read_groups(wire::Reader& in) {
-    std::vector<GroupId> groups;
-    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
-        groups.emplace_back(in.varint());
-    return groups;
-}
-
 Intent read_intent(wire::Reader& in) {
     Intent intent{GroupId(in.varint()), in.u8() != 0};
-    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
-        intent.keys.push_back(in.bytes());
+    members::read_member(in, intent.keys);
     intent.effects = in.bytes();
     return intent;
 }
@@ -74,7 +61,7 @@ Bytes encode(const std::vector<Unfinished>& all) {
     wire::Writer out;
     for (const Unfinished& one : all) {
         write_id(out, one.id);
-        write_groups(out, one.participants);
+        members::write_member(out, one.participants);
         out.varint(one.anchor.value).varint(one.keys).bytes(one.first_key).varint(one.age_ms);
     }
     return out.take();
@@ -85,7 +72,8 @@ Result<std::vector<Unfinished>> decode_unfinished(const Bytes& bytes) {
     std::vector<Unfinished> all;
     while (in.ok() && !in.at_end()) {
         const Id id = read_id(in);
-        std::vector<GroupId> participants = read_groups(in);
+        std::vector<GroupId> participants;
+        members::read_member(in, participants);
         all.push_back({id, GroupId(in.varint()), std::move(participants), in.varint(), in.bytes(),
                        in.varint()});
     }
@@ -106,7 +94,7 @@ Result<void> Ledger::note(const kv::Write& write) {
         if (stays) add(id, read_intent(in));
     } else if (kind == kDecision) {
         decisions_.erase(id);
-        if (stays) decisions_[id] = read_groups(in);
+        if (stays) members::read_member(in, decisions_[id]);
     } else if (kind == kFence) {
         fences_[{id.node, id.shard}] = read_id(in);
     } else {
@@ -159,9 +147,8 @@ std::vector<Unfinished> Ledger::unfinished() const {
 
 kv::Write Ledger::put(const Id& id, const Intent& intent) const {
     wire::Writer out(64 + intent.effects.size());
-    out.u8(kFormat).varint(intent.anchor.value).u8(intent.locks_all).varint(intent.keys.size());
-    for (const Bytes& key : intent.keys)
-        out.bytes(key);
+    out.u8(kFormat).varint(intent.anchor.value).u8(intent.locks_all);
+    members::write_member(out, intent.keys);
     return {key_of(group_, kIntent, id), out.bytes(intent.effects).take()};
 }
 
@@ -169,7 +156,7 @@ kv::Write Ledger::drop_intent(const Id& id) const { return {key_of(group_, kInte
 
 kv::Write Ledger::put_decision(const Id& id, const std::vector<GroupId>& participants) const {
     wire::Writer out;
-    write_groups(out.u8(kFormat), participants);
+    members::write_member(out.u8(kFormat), participants);
     return {key_of(group_, kDecision, id), out.take()};
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/hash.h"
+#include "wire/members.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -138,12 +139,8 @@ Bytes encode(const Manifest& manifest) {
     for (const LateFile& file : manifest.late_files)
         write_chunk(out.bytes(file.path), file.content);
     if (format >= kEraFormat) out.varint(manifest.era);
-    if (format >= kIncompleteSqlFormat) out.varint(manifest.incomplete_sql.size());
-    for (const std::string& name : manifest.incomplete_sql)
-        out.bytes(name);
-    if (format >= kWithoutSecretsFormat) out.varint(manifest.without_secrets.size());
-    for (const std::string& name : manifest.without_secrets)
-        out.bytes(name);
+    if (format >= kIncompleteSqlFormat) members::write_member(out, manifest.incomplete_sql);
+    if (format >= kWithoutSecretsFormat) members::write_member(out, manifest.without_secrets);
     if (format >= kIdentityFormat) out.bytes(encode(manifest.identity).view());
     if (format >= kPausedFormat) out.varint(manifest.paused_ms);
     for (const std::string& name : manifest.left_out)
@@ -165,10 +162,8 @@ Result<Manifest> decode_manifest(const Bytes& bytes) {
     for (uint64_t n = format >= kLateFilesFormat ? in.varint() : 0; n > 0 && in.ok(); --n)
         manifest.late_files.push_back({in.bytes().str(), read_chunk(in)});
     if (format >= kEraFormat) manifest.era = in.varint();
-    for (uint64_t n = format >= kIncompleteSqlFormat ? in.varint() : 0; n > 0 && in.ok(); --n)
-        manifest.incomplete_sql.push_back(in.bytes().str());
-    for (uint64_t n = format >= kWithoutSecretsFormat ? in.varint() : 0; n > 0 && in.ok(); --n)
-        manifest.without_secrets.push_back(in.bytes().str());
+    if (format >= kIncompleteSqlFormat) members::read_member(in, manifest.incomplete_sql);
+    if (format >= kWithoutSecretsFormat) members::read_member(in, manifest.without_secrets);
     if (format >= kIdentityFormat) manifest.identity = TRY(trust::decode_identity(in.bytes()));
     if (format >= kPausedFormat) manifest.paused_ms = in.varint();
     while (in.ok() && !in.at_end())
