@@ -38,16 +38,6 @@ bool was_born_in(GroupId group, LogIndex entry, std::string_view id) {
     return id.starts_with(first.view().substr(0, kUpToEntry));
 }
 
-// A range stays in its place, so it still deletes what came before it, and nothing behind it.
-void keep_last_writes(std::vector<kv::Write>& writes) {
-    std::unordered_set<Bytes> seen;
-    std::vector<kv::Write> kept;
-    for (auto it = writes.rbegin(); it != writes.rend(); ++it)
-        if (!it->until.empty() || seen.insert(it->key).second) kept.push_back(std::move(*it));
-    std::ranges::reverse(kept);
-    writes = std::move(kept);
-}
-
 }  // namespace
 
 Bytes changes_prefix(KeyspaceId keyspace) {
@@ -146,6 +136,15 @@ void Sorter::add_entry(LogIndex entry, const std::vector<kv::Write>& writes) {
 std::vector<std::vector<kv::Write>> Sorter::take_items() {
     std::ranges::for_each(items_, keep_last_writes);
     return std::exchange(items_, std::vector<std::vector<kv::Write>>(items_.size()));
+}
+
+void keep_last_writes(std::vector<kv::Write>& writes) {
+    std::unordered_set<Bytes> seen;
+    std::vector<kv::Write> kept;
+    for (auto it = writes.rbegin(); it != writes.rend(); ++it)
+        if (!it->until.empty() || seen.insert(it->key).second) kept.push_back(std::move(*it));
+    std::ranges::reverse(kept);
+    writes = std::move(kept);
 }
 
 }  // namespace asterias::catalogue

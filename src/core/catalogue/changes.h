@@ -66,4 +66,8 @@ inline bool is_flush(const kv::Write& write) {
     return !write.until.empty() && write.key[0] == static_cast<uint8_t>(kv::Space::Data);
 }
 
+// Drops each write of a record that is written again later.
+// A range stays in its place, so it still deletes what came before it, and nothing behind it.
+void keep_last_writes(std::vector<kv::Write>& writes);
+
 }  // namespace asterias::catalogue

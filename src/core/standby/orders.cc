@@ -1,8 +1,8 @@
 #include "core/standby/orders.h"
 
 #include <algorithm>
-#include <unordered_set>
 
+#include "core/catalogue/changes.h"
 #include "core/standby/group.h"
 #include "core/store/command.h"
 #include "core/store/items.h"
@@ -17,17 +17,6 @@ using What = catalogue::Order::What;
 uint8_t first_byte_of(Verb verb) {
     if (verb < Verb::Stage) return std::to_underlying(What::ChangeRole);
     return std::to_underlying(verb == Verb::Stage ? What::Stage : What::Apply);
-}
-
-// A range stays in its place, so it still deletes what came before it, and nothing after it.
-void drop_overwritten(std::vector<kv::Write>& writes) {
-    std::unordered_set<Bytes> seen;
-    std::ranges::reverse(writes);
-    std::vector<kv::Write> kept;
-    for (kv::Write& write : writes)
-        if (!write.until.empty() || seen.insert(write.key).second) kept.push_back(std::move(write));
-    std::ranges::reverse(kept);
-    writes = std::move(kept);
 }
 
 std::vector<Order> cut(std::vector<kv::Write> writes, Cursor before, const Cursor& after) {
@@ -90,7 +79,7 @@ Result<std::vector<Order>> orders_for(const Cursor& cursor, const stream::Run& r
         auto more = TRY(stream::writes_of(run.group, entry.payload, stream::Garbage::AsRecord));
         std::ranges::move(more, std::back_inserter(writes));
     }
-    drop_overwritten(writes);
+    catalogue::keep_last_writes(writes);
     return cut(std::move(writes), cursor, next);
 }
 

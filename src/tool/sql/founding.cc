@@ -116,14 +116,19 @@ SqlOutcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
 }
 
 // Stops jobs repeatedly, because the primary may start another replica meanwhile.
-SqlOutcome<> stop_programs(Site& site, const std::string& server) {
+SqlOutcome<> stop_programs(Site& site, const std::string& server, const std::string& primary) {
     const auto stop_all = [&]() -> SqlOutcome<bool> {
         const json::Value running = TRY(site.jobs.list(prefix_of(server), false));
-        for (const json::Value& program : running.array("programs"))
+        bool are_stopped = true;
+        for (const json::Value& program : running.array("programs")) {
+            if (program.string("name") == primary) continue;
+            are_stopped = false;
             TRY(site.jobs.kill(program.string("name")));
-        return running.array("programs").empty();
+        }
+        return are_stopped;
     };
-    return site.await("the replicas to stop", kStartTime, stop_all);
+    return site.await(primary.empty() ? "the replicas to stop" : "the standbys to stop", kStartTime,
+                      stop_all);
 }
 
 void erase_directories(Site& site, const std::vector<std::string>& programs) {

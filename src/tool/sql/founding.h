@@ -31,7 +31,8 @@ SqlOutcome<bool> try_programs(Site& site, const std::string& server);
 // With `may_shrink`, it lowers that number to what the nodes have room for, or raises it again.
 SqlOutcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink = false);
 
-SqlOutcome<> stop_programs(Site& site, const std::string& server);
+// Leaves the job `primary` running, if one is named.
+SqlOutcome<> stop_programs(Site& site, const std::string& server, const std::string& primary = "");
 // A node that is down keeps its directory. This is reported, but is no error.
 void erase_directories(Site& site, const std::vector<std::string>& programs);
 // Returns their names. A primary leaves the name of an ended program unused for half a minute.

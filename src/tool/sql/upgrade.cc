@@ -72,16 +72,7 @@ SqlOutcome<> close_for_upgrade(Site& site, Server& server) {
 SqlOutcome<> stop_standbys(Site& site, const Server& server) {
     const std::string primary =
         prefix_of(server.name) + std::to_string(server.setting("upgrade_node"));
-    return site.await("the standbys to stop", kStartTime, [&]() -> SqlOutcome<bool> {
-        const json::Value running = TRY(site.jobs.list(prefix_of(server.name), false));
-        bool are_stopped = true;
-        for (const json::Value& program : running.array("programs")) {
-            if (program.string("name") == primary) continue;
-            are_stopped = false;
-            TRY(site.jobs.kill(program.string("name")));
-        }
-        return are_stopped;
-    });
+    return stop_programs(site, server.name, primary);
 }
 
 // Starts the replicas of the old version again. The error is that of the upgrade.
