@@ -90,8 +90,7 @@ public:
     explicit RecoverRun(Invocation& call) : call_(call), caller_(call.caller) {}
 
     int run() {
-        if (const auto nodes = listed_nodes(call_.arguments.text("stopped")); !nodes)
-            return caller_.fail(kUsage, nodes.error().context);
+        TRY_USAGE(caller_, listed_nodes(call_.arguments.text("stopped")));
         const bool dry_run = call_.arguments.flag("dry_run");
         auto plan = ask(true);
         if (!plan) return plan.error();

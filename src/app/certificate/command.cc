@@ -274,8 +274,7 @@ const char* outcome_of_certificate(const std::string& op) {
 }
 
 int run_certificate_change(Invocation& call) {
-    if (const auto read = read_local_inputs(call.arguments); !read)
-        return call.caller.fail(kUsage, read.error().context);
+    TRY_USAGE(call.caller, read_local_inputs(call.arguments));
     const auto body = TRY_OR_EXIT(call.ask());
     if (call.caller.json)
         std::fputs(body.c_str(), stdout);

@@ -29,11 +29,10 @@ int save_profile(const ProfileOptions& options, const std::string& path, const C
     allow_new_profile();
     auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
     TRY_OR_EXIT(doors.enter());
-    const auto profile = profile_of_login(options.access.nodes);
-    if (!profile) return caller.fail(kUsage, profile.error().context);
-    const auto written = write_profile(path, *profile);
+    const auto profile = TRY_USAGE(caller, profile_of_login(options.access.nodes));
+    const auto written = write_profile(path, profile);
     if (!written) return caller.fail(kFailed, written.error().context);
-    return show_profile(path, *profile, caller);
+    return show_profile(path, profile, caller);
 }
 
 }  // namespace

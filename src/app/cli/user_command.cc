@@ -89,27 +89,24 @@ int reset_with(const UserOptions& options, const Caller& caller, const struct st
 
 int run_user_hash(const UserOptions& options) {
     const Caller caller{"user hash", "--name", options.json};
-    const auto hash = hash_of_input("Password of " + options.user);
-    if (!hash) return caller.fail(kUsage, hash.error().context);
+    const auto hash = TRY_USAGE(caller, hash_of_input("Password of " + options.user));
     if (options.json)
-        print_json(json::Object().add("user", options.user).add("hash", *hash));
+        print_json(json::Object().add("user", options.user).add("hash", hash));
     else
-        std::printf("%s = \"%s\"\n", json::quoted(options.user).c_str(), hash->c_str());
+        std::printf("%s = \"%s\"\n", json::quoted(options.user).c_str(), hash.c_str());
     return kDone;
 }
 
 int run_user_reset(const UserOptions& options) {
     const Caller caller{"user reset", "--data", options.json};
-    if (const auto named = users::check_user_name(options.user); !named)
-        return caller.fail(kUsage, named.error().context);
+    TRY_USAGE(caller, users::check_user_name(options.user));
     struct stat directory{};
     if (::stat(options.data.c_str(), &directory) != 0 ||
         ::access((options.data + "/identity").c_str(), F_OK) != 0)
         return caller.fail(kUsage, "no node can be seen in " + options.data + " (" +
                                        std::strerror(errno) + "). Name its directory with --data");
-    const auto hash = hash_of_input("New password of " + options.user);
-    if (!hash) return caller.fail(kUsage, hash.error().context);
-    return reset_with(options, caller, directory, *hash);
+    const auto hash = TRY_USAGE(caller, hash_of_input("New password of " + options.user));
+    return reset_with(options, caller, directory, hash);
 }
 
 }  // namespace asterias::app

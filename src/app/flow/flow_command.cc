@@ -282,14 +282,13 @@ private:
 };
 
 int check_flow_file(const FlowOptions& options, const Caller& caller) {
-    const auto file = read_flow_file(options.file);
-    if (!file) return caller.fail(kUsage, file.error().context);
+    const auto file = TRY_USAGE(caller, read_flow_file(options.file));
     if (options.json)
         print_json(
-            json::Object().add("name", file->name).add("definition", json::Raw{file->definition}));
+            json::Object().add("name", file.name).add("definition", json::Raw{file.definition}));
     else
-        std::printf("The flow %s has %s, and no errors.\n", file->name.c_str(),
-                    count_text(file->steps, "step").c_str());
+        std::printf("The flow %s has %s, and no errors.\n", file.name.c_str(),
+                    count_text(file.steps, "step").c_str());
     return kDone;
 }
 
@@ -300,10 +299,9 @@ int run_flow(const FlowOptions& given) {
     const Caller caller{command.c_str(), "--node", given.json};
     if (given.op == "check") return check_flow_file(given, caller);
     FlowOptions options = given;
-    const auto words = flow_words_of(options);
-    if (!words) return caller.fail(kUsage, words.error().context);
+    const auto words = TRY_USAGE(caller, flow_words_of(options));
     auto link = RetryingLink::open(options.access, caller);
-    return link ? FlowCommand(options, caller, *link).run(*words) : link.error();
+    return link ? FlowCommand(options, caller, *link).run(words) : link.error();
 }
 
 }  // namespace

@@ -143,8 +143,7 @@ Result<> fill_bridge_request(Arguments& arguments) {
 
 int run_bridge_change(Invocation& call) {
     const bool adds = call.arguments.op() == "bridge-add";
-    if (const auto filled = adds ? fill_bridge_request(call.arguments) : Result<>(); !filled)
-        return call.caller.fail(kUsage, filled.error().context);
+    TRY_USAGE(call.caller, adds ? fill_bridge_request(call.arguments) : Result<>());
     const auto body = TRY_OR_EXIT(call.ask());
     if (!json::parse_or_null(body).boolean("changed"))
         return call.caller.fail(kCheckFailed, "there is no such bridge");

@@ -160,19 +160,17 @@ int fetch_result(const CallOptions& options, const Caller& caller) {
 int run_call(const CallOptions& options) {
     const Caller caller{"call", "--node", options.json};
     if (!options.result.empty()) return fetch_result(options, caller);
-    const auto method = call_method_of(options);
-    if (!method) return caller.fail(kUsage, method.error().context);
+    const auto method = TRY_USAGE(caller, call_method_of(options));
     const Result<std::string> body = options.file.empty()
                                          ? options.body.value_or("")
                                          : read_input(options.file, kCallInputBytesMax);
     if (!body) return caller.fail(kUsage, body.error().context);
     if (body->size() > kCallInputBytesMax)
         return caller.fail(kUsage, "the body is longer than 64 MiB (cli-call-bytes-max)");
-    auto headers = call_headers_of(options, *body);
-    if (!headers) return caller.fail(kUsage, headers.error().context);
+    auto headers = TRY_USAGE(caller, call_headers_of(options, *body));
     const auto door = TRY_OR_EXIT(door_of(options.access.nodes, caller));
-    HttpPassage passage{std::move(*headers)};
-    const auto answer = http_ask(door, *method, call_target_of(options),
+    HttpPassage passage{std::move(headers)};
+    const auto answer = http_ask(door, method, call_target_of(options),
                                  duration_of(options.timeout_s) + kBeyondCall, *body, &passage);
     if (!answer)
         return passage.was_sent ? may_have_run(caller, answer.error().context)

@@ -256,9 +256,8 @@ private:
     }
 
     Or<> store(json::Value before) {
-        const auto rule = with_options(std::move(before), options_);
-        if (!rule) return caller_.fail(kUsage, rule.error().context);
-        const bool is_new = TRY(ask(set_words(key_, *rule))).integer == 1;
+        const auto rule = TRY_USAGE(caller_, with_options(std::move(before), options_));
+        const bool is_new = TRY(ask(set_words(key_, rule))).integer == 1;
         return report(json::Object().add("new", is_new),
                       (is_new ? "Added the " : "Updated the ") + noun_of(key_) + ".");
     }
@@ -462,17 +461,16 @@ Result<json::Value> with_options(json::Value document, const RuleOptions& option
 
 int run_rules(const RuleOptions& options) {
     const Caller caller{options.command.c_str(), "--node", options.json};
-    const auto file = rules_in_file(options.file);
-    if (!file) return caller.fail(kUsage, file.error().context);
+    const auto file = TRY_USAGE(caller, rules_in_file(options.file));
     // Empty input may come from a command that has failed, and --prune would delete all rules.
-    if (options.prune && options.file != "/dev/null" && file->empty())
+    if (options.prune && options.file != "/dev/null" && file.empty())
         return caller.fail(
             kUsage,
             "nothing was changed, because the input has no rule. To remove all rules, "
             "name /dev/null as the file");
     auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
     auto client = doors.enter();
-    return client ? RuleCommand(options, caller, std::move(*client)).run(*file) : client.error();
+    return client ? RuleCommand(options, caller, std::move(*client)).run(file) : client.error();
 }
 
 }  // namespace asterias::app

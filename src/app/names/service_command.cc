@@ -103,16 +103,15 @@ private:
     }
 
     int change(RespClient& client) const {
-        const auto words = change_of(options_);
-        if (!words) return caller_.fail(kUsage, words.error().context);
-        const auto answer = TRY_OR_EXIT(checked(client.call(*words), Effect::Changes, caller_));
+        const auto words = TRY_USAGE(caller_, change_of(options_));
+        const auto answer = TRY_OR_EXIT(checked(client.call(words), Effect::Changes, caller_));
         const std::string& op = options_.op;
         const bool adds = op == "register" || op == "link", has_id = op.ends_with("register");
         const std::string what =
-            has_id ? "instance " + (*words)[2] + " of " + (*words)[1] : "link " + (*words)[1];
+            has_id ? "instance " + words[2] + " of " + words[1] : "link " + words[1];
         if (!adds && answer.integer == 0) return caller_.fail(kCheckFailed, "there is no " + what);
-        json::Object told = json::Object().add("name", (*words)[1]);
-        if (has_id) told.add("id", (*words)[2]);
+        json::Object told = json::Object().add("name", words[1]);
+        if (has_id) told.add("id", words[2]);
         if (options_.json)
             print_json(told.add(adds ? "new" : "removed", answer.integer == 1));
         else

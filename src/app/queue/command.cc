@@ -354,11 +354,10 @@ int run_queue(const PortOptions& options) {
     const Caller caller{command.c_str(), "--node", options.json};
     if (options.json && options.given.contains("--raw"))
         return caller.fail(kUsage, "--raw and --json exclude each other");
-    const auto words = words_for(options);
-    if (!words) return caller.fail(kUsage, words.error().context);
+    const auto words = TRY_USAGE(caller, words_for(options));
     auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
     auto client = doors.enter();
-    return client ? QueueCommand(options, caller, std::move(*client)).run(*words) : client.error();
+    return client ? QueueCommand(options, caller, std::move(*client)).run(words) : client.error();
 }
 
 }  // namespace

@@ -210,14 +210,13 @@ int run_fetch(const ShareOptions& options) {
     std::error_code error;
     fs::path target = options.path;
     if (!target.has_filename() || fs::is_directory(target, error)) target /= *id;
-    const auto path = path_for_agent(target);
-    if (!path) return caller.fail(kUsage, path.error().context);
-    if (const fs::path folder = fs::path(*path).parent_path(); !fs::is_directory(folder, error))
+    const auto path = TRY_USAGE(caller, path_for_agent(target));
+    if (const fs::path folder = fs::path(path).parent_path(); !fs::is_directory(folder, error))
         return caller.fail(kUsage, "there is no folder " + shown(folder.native()));
-    const char* mode = !fs::exists(*path, error) ? "new" : options.replaces ? "replace" : "keep";
+    const char* mode = !fs::exists(path, error) ? "new" : options.replaces ? "replace" : "keep";
     const auto answer =
         TRY_OR_EXIT(follow_transfer(options, caller,
-                                    {"fetch", *path, std::to_string(options.rate), *id,
+                                    {"fetch", path, std::to_string(options.rate), *id,
                                      std::to_string(std::llround(options.wait_s * 1000)), mode}));
     const uint64_t bytes = answer.value.number("bytes");
     const uint64_t local = bytes - answer.value.number("received_bytes");
@@ -238,14 +237,13 @@ int run_share(const ShareOptions& options) {
     if (options.stops) return stop_sharing(options, caller);
     if (options.path.starts_with("s3://") || options.path.starts_with("files:"))
         return caller.fail(kUsage, "an object needs a local file: share FILE --from BUCKET/KEY");
-    const auto path = path_for_agent(options.path);
-    if (!path) return caller.fail(kUsage, path.error().context);
+    const auto path = TRY_USAGE(caller, path_for_agent(options.path));
     if (!options.object.empty())
-        if (const int code = copy_object(options, *path); code != kDone) return code;
-    if (std::error_code error; !fs::exists(*path, error))
-        return caller.fail(kCheckFailed, "there is no file " + shown(*path));
+        if (const int code = copy_object(options, path); code != kDone) return code;
+    if (std::error_code error; !fs::exists(path, error))
+        return caller.fail(kCheckFailed, "there is no file " + shown(path));
     const auto answer = TRY_OR_EXIT(
-        follow_transfer(options, caller, {"share", *path, std::to_string(options.rate)}));
+        follow_transfer(options, caller, {"share", path, std::to_string(options.rate)}));
     std::puts((options.agent.json ? answer.text : answer.value.string("id")).c_str());
     return kDone;
 }

@@ -439,15 +439,13 @@ int run_topic(const PortOptions& options) {
     const Caller caller{command.c_str(), "--node", options.json};
     if (options.json && options.given.contains("--values"))
         return caller.fail(kUsage, "--values and --json exclude each other");
-    const auto position = position_in(options);
-    if (!position) return caller.fail(kUsage, position.error().context);
-    auto words = topic_words_for(options, *position);
-    if (!words) return caller.fail(kUsage, words.error().context);
+    const auto position = TRY_USAGE(caller, position_in(options));
+    auto words = TRY_USAGE(caller, topic_words_for(options, position));
     auto doors = TRY_OR_EXIT(RedisDoors::make(options.access, caller));
     auto client = TRY_OR_EXIT(doors.enter());
-    TopicSession session{options, caller, doors, std::move(client), std::move(*words)};
+    TopicSession session{options, caller, doors, std::move(client), std::move(words)};
     if (verb == "append") return append_records(session);
-    if (verb == "read") return read_records(session, *position);
+    if (verb == "read") return read_records(session, position);
     if (verb == "list") return list_topics(session);
     if (verb == "describe") return describe_topic(session);
     if (verb == "groups") return list_topic_groups(session);

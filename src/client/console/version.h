@@ -5,14 +5,17 @@
 #include <string>
 #include <utility>
 
+#define TRY_OR_RETURN_(expr, code) \
+    __extension__({                \
+        auto&& step_ = (expr);     \
+        if (!step_) return code;   \
+        std::move(step_).value();  \
+    })
 // Like TRY, for a function that returns an exit code. The error of `expr` is such a code, and its
 // reason has been printed.
-#define TRY_OR_EXIT(expr)                                    \
-    __extension__({                                          \
-        auto&& step_result_ = (expr);                        \
-        if (!step_result_) return int{step_result_.error()}; \
-        std::move(step_result_).value();                     \
-    })
+#define TRY_OR_EXIT(expr) TRY_OR_RETURN_(expr, int{step_.error()})
+// The same for a Result whose error is a wrong use of the command. It prints that error.
+#define TRY_USAGE(caller, expr) TRY_OR_RETURN_(expr, (caller).fail(kUsage, step_.error().context))
 
 namespace asterias::app {
 

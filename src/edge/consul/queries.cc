@@ -119,9 +119,8 @@ Job<bool> holds_in_turns(Gathering& all, const Filter& filter, const json::Value
     }
     const bool needs_one = filter.test == Filter::Test::Any;
     for (const Filter& part : filter.parts) {
-        const Checked<bool> found = co_await holds_in_turns(all, part, item, bytes);
-        if (!found) co_return found;
-        if (*found == needs_one) co_return needs_one != filter.is_negated;
+        const auto found = CO_TRY(co_await holds_in_turns(all, part, item, bytes));
+        if (found == needs_one) co_return needs_one != filter.is_negated;
     }
     co_return needs_one == filter.is_negated;
 }

@@ -243,48 +243,46 @@ void Group::hand_over(const Member& from, const Member& to) {
 
 Answer<Admission> Group::join(const Join& request) {
     store_.take_terms(request.terms);
-    auto member = member_of(request);
-    if (!member) return refuse(member.error());
-    const auto before = former_self(request.sender);
-    if (!before) return refuse(before.error());
-    if (*before) count(**before, -1);
-    if (const auto fits = check_fit(*member, request.protocol_type); !fits)
+    auto member = TRY(member_of(request));
+    const auto before = TRY(former_self(request.sender));
+    if (before) count(*before, -1);
+    if (const auto fits = check_fit(member, request.protocol_type); !fits)
         return refuse(fits.error());
 
     kv::Run& run = store_.run();
-    if (member->id.empty()) member->id = new_member_id(request, run.context);
-    const std::string own_key = key(Table::Member, member->id);
-    Admission admission{member->id};
-    if (request.sender.member.empty() && member->instance.empty() && request.can_repeat) {
-        store_.put(key(Table::Newcomer, member->id), kv::kPresent);
-        kv::begin_lease(run, own_key, member->session_ms);
+    if (member.id.empty()) member.id = new_member_id(request, run.context);
+    const std::string own_key = key(Table::Member, member.id);
+    Admission admission{member.id};
+    if (request.sender.member.empty() && member.instance.empty() && request.can_repeat) {
+        store_.put(key(Table::Newcomer, member.id), kv::kPresent);
+        kv::begin_lease(run, own_key, member.session_ms);
         admission.must_repeat = true;
         return admission;
     }
     const bool is_change =
-        !*before || request.protocol_type != record.protocol_type || needs_round(**before, *member);
-    if (!*before) {
-        if (!request.sender.member.empty()) store_.remove(key(Table::Newcomer, member->id));
-    } else if ((*before)->id == member->id) {
-        member->instance = (*before)->instance;
+        !before || request.protocol_type != record.protocol_type || needs_round(*before, member);
+    if (!before) {
+        if (!request.sender.member.empty()) store_.remove(key(Table::Newcomer, member.id));
+    } else if (before->id == member.id) {
+        member.instance = before->instance;
     } else {
-        if (!is_change && record.leader == (*before)->id) admission.shown_leader = record.leader;
-        hand_over(**before, *member);
+        if (!is_change && record.leader == before->id) admission.shown_leader = record.leader;
+        hand_over(*before, member);
     }
     record.protocol_type = request.protocol_type;
-    record.rebalance_ms = std::max(record.rebalance_ms, member->rebalance_ms);
+    record.rebalance_ms = std::max(record.rebalance_ms, member.rebalance_ms);
     const bool is_first = record.phase == Phase::Empty || record.phase == Phase::Vacant;
     if (is_change) begin_round();
     const int32_t delay_ms = request.terms.value_or(Terms()).initial_delay_ms;
     if (is_first && delay_ms > 0) record.gathers_until_ms = store_.now_ms() + record.rebalance_ms;
-    if (record.gathers_until_ms != 0 && !*before) gather(delay_ms);
+    if (record.gathers_until_ms != 0 && !before) gather(delay_ms);
     const bool is_round = record.phase == Phase::Joining;
-    member->generation = is_round ? after(record.generation) : record.generation;
-    count(*member, 1);
-    store_.put_as(own_key, *member);
-    if (!member->instance.empty())
-        store_.put(key(Table::Instance, member->instance), Bytes::copy(member->id));
-    kv::begin_lease(run, own_key, member->session_ms);
+    member.generation = is_round ? after(record.generation) : record.generation;
+    count(member, 1);
+    store_.put_as(own_key, member);
+    if (!member.instance.empty())
+        store_.put(key(Table::Instance, member.instance), Bytes::copy(member.id));
+    kv::begin_lease(run, own_key, member.session_ms);
     if (is_round && is_round_complete()) end_round();
     save();
     return admission;
@@ -372,22 +370,20 @@ void Group::expel(const Member& member) {
 }
 
 Answer<Generation> Group::generation_for(const Sender& sender) {
-    const auto member = find(sender);
-    if (!member) return refuse(member.error());
-    if (has_joined(*member)) return Generation{.must_wait = true};
-    if (record.phase == Phase::Joining || member->generation != record.generation)
+    const auto member = TRY(find(sender));
+    if (has_joined(member)) return Generation{.must_wait = true};
+    if (record.phase == Phase::Joining || member.generation != record.generation)
         return refuse(Refusal::Rebalancing);
     Generation generation{false, record.generation, record.protocol, record.leader};
-    if (member->id == record.leader)
+    if (member.id == record.leader)
         for (const Member& one : all_members())
             generation.members.push_back(view_of(one));
     return generation;
 }
 
 Answer<Done> Group::assign(const Assign& request) {
-    const auto member = current_member(request.sender);
-    if (!member) return refuse(member.error());
-    if (record.phase != Phase::Assigning || member->id != record.leader) return Done{};
+    const auto member = TRY(current_member(request.sender));
+    if (record.phase != Phase::Assigning || member.id != record.leader) return Done{};
     std::map<std::string_view, Bytes> shares;
     size_t bytes = 0;
     for (const Share& share : request.shares) {
@@ -403,17 +399,15 @@ Answer<Done> Group::assign(const Assign& request) {
 }
 
 Answer<Assignment> Group::assignment_for(const Sender& sender) {
-    const auto member = current_member(sender);
-    if (!member) return refuse(member.error());
+    const auto member = TRY(current_member(sender));
     if (record.phase == Phase::Joining) return refuse(Refusal::Rebalancing);
     const bool must_wait = record.phase == Phase::Assigning;
-    return Assignment{must_wait, member->id == record.leader, member->session_ms,
-                      must_wait ? Bytes() : share_of(member->id)};
+    return Assignment{must_wait, member.id == record.leader, member.session_ms,
+                      must_wait ? Bytes() : share_of(member.id)};
 }
 
 Answer<Done> Group::heartbeat(const Sender& sender) {
-    const auto member = current_member(sender);
-    if (!member) return refuse(member.error());
+    TRY(current_member(sender));
     if (record.phase == Phase::Joining) return refuse(Refusal::Rebalancing);
     return Done{};
 }
@@ -425,9 +419,8 @@ Answer<Done> Group::leave(const Sender& sender) {
         on_session_end(named.member);
         return Done{true};
     }
-    const auto member = find(named);
-    if (!member) return refuse(member.error());
-    expel(*member);
+    const auto member = TRY(find(named));
+    expel(member);
     return Done{true};
 }
 

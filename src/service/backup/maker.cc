@@ -129,9 +129,8 @@ port::Task<Result<>> check_segments(Shift& shift) {
         return segment_named(file).value_or(SegmentName()).number;
     };
     std::set<uint64_t> wanted = {progress.backup};
-    auto lost = co_await find_unlisted(shift, std::string(kBackupsFolder), wanted, id_of);
-    if (!lost) co_return std::unexpected(lost.error());
-    if (!lost->empty()) shift.note_loss(file_of(BackupName{timeline, progress.backup}));
+    auto lost = CO_TRY(co_await find_unlisted(shift, std::string(kBackupsFolder), wanted, id_of));
+    if (!lost.empty()) shift.note_loss(file_of(BackupName{timeline, progress.backup}));
     for (uint64_t number = std::max(progress.first_segment, progress.lost_segment + 1);
          number <= last;) {
         const std::string folder = folder_of_segment(timeline, number);
@@ -139,10 +138,9 @@ port::Task<Result<>> check_segments(Shift& shift) {
         do {
             wanted.insert(wanted.end(), number);
         } while (++number <= last && number % kSegmentsOfFolder != 0);
-        lost = co_await find_unlisted(shift, folder, wanted, number_of);
-        if (!lost) co_return std::unexpected(lost.error());
-        if (lost->empty()) continue;
-        progress.lost_segment = *lost->rbegin();
+        lost = CO_TRY(co_await find_unlisted(shift, folder, wanted, number_of));
+        if (lost.empty()) continue;
+        progress.lost_segment = *lost.rbegin();
         shift.note_loss("segment " + std::to_string(progress.lost_segment) + " in " + folder);
     }
     co_return Result<>{};

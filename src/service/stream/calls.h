@@ -67,8 +67,7 @@ inline std::unexpected<Error> node_stops() { return fail(Errc::Closed, "the node
 
 template <typename T>
 Result<T> decode_answer(const Result<Bytes>& answer) {
-    if (!answer) return std::unexpected(answer.error());
-    return decode<T>(*answer);
+    return decode<T>(TRY(answer));
 }
 
 // Calls `to`, which may be this node. A node that is suspected of being down is not asked. Errors:

@@ -96,9 +96,8 @@ private:
         };
         o.pipeline = 16;
         o.seconds = kFillSecondsMost;
-        auto made = load::Generator::make(std::move(o));
-        if (!made) return caller_.fail(kUsage, made.error().context);
-        const load::Figures figures = (*made)->run();
+        auto made = TRY_USAGE(caller_, load::Generator::make(std::move(o)));
+        const load::Figures figures = made->run();
         if (interrupted) return caller_.fail(kFailed, "interrupted");
         if (figures.acknowledged >= options_.keys) return kDone;
         return caller_.fail(kFailed, "the keys to read could not be written: " +

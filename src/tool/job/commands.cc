@@ -218,14 +218,13 @@ std::vector<std::string> program_row(const json::Value& program) {
 
 int run_job_command(const JobOptions& options) {
     const Caller caller{options.op.c_str(), "--node", options.json};
-    auto spec = spec_of(options);
-    if (!spec) return caller.fail(kUsage, spec.error().context);
+    auto spec = TRY_USAGE(caller, spec_of(options));
     auto client = TRY_OR_EXIT(JobClient::make(options.access, caller));
     JobCommand command(options, caller, client);
-    const Code code = options.op == "run"         ? command.run(std::move(*spec))
+    const Code code = options.op == "run"         ? command.run(std::move(spec))
                       : options.op == "ps"        ? command.list()
                       : options.op == "logs"      ? command.logs()
-                      : options.op == "cron add"  ? command.add_entry(std::move(*spec))
+                      : options.op == "cron add"  ? command.add_entry(std::move(spec))
                       : options.op == "cron list" ? command.list_entries()
                                                   : command.kill();
     return code ? *code : code.error();

@@ -312,10 +312,9 @@ void warn_of_idle_patterns(const Arguments& arguments) {
 
 int run_change(Invocation& call) {
     std::string password;
-    const auto rules = rules_of_options(call.arguments, password);
-    if (!rules) return call.caller.fail(kUsage, rules.error().context);
+    const auto rules = TRY_USAGE(call.caller, rules_of_options(call.arguments, password));
     warn_of_idle_patterns(call.arguments);
-    call.arguments.values["rules"] = *rules;
+    call.arguments.values["rules"] = rules;
     const auto body = TRY_OR_EXIT(call.ask());
     if (const auto kept = update_profile(call.arguments.text("name"), password); !kept)
         return call.caller.fail(
@@ -335,8 +334,7 @@ int run_key(Invocation& call) {
         const char* variable = std::getenv("ASTERIAS_SECRET_KEY");
         const auto secret = variable ? std::optional<std::string>(variable)
                                      : read_secret(STDIN_FILENO, "Secret of the access key " + id);
-        const auto valid = users::check_given_key(id, secret.value_or(""));
-        if (!valid) return call.caller.fail(kUsage, valid.error().context);
+        TRY_USAGE(call.caller, users::check_given_key(id, secret.value_or("")));
         call.arguments.values["secret"] = *secret;
     }
     const auto body = TRY_OR_EXIT(call.ask());

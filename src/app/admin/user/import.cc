@@ -72,12 +72,10 @@ void print_user_import(const admin::UserChange& all) {
 }  // namespace
 
 int run_user_import(Invocation& call) {
-    auto file = users_to_import(call.arguments);
-    if (!file) return call.caller.fail(kUsage, file.error().context);
-    const auto parts = parts_of_import(file->text);
-    if (!parts) return call.caller.fail(kUsage, parts.error().context);
+    auto file = TRY_USAGE(call.caller, users_to_import(call.arguments));
+    const auto parts = TRY_USAGE(call.caller, parts_of_import(file.text));
     admin::UserChange all;
-    for (const std::string& part : *parts) {
+    for (const std::string& part : parts) {
         call.arguments.values["rules"] = part;
         const auto body = call.ask();
         if (!body && all.edits > 0)
@@ -90,9 +88,9 @@ int run_user_import(Invocation& call) {
         all.edits += reply.edits;
         all.open = reply.open;
         for (const std::string& sentence : reply.left_out.value_or(std::vector<std::string>()))
-            file->left_out.push_back(sentence);
+            file.left_out.push_back(sentence);
     }
-    if (!file->left_out.empty()) all.left_out = file->left_out;
+    if (!file.left_out.empty()) all.left_out = file.left_out;
     call.caller.json ? void(std::puts(to_json(all).text().c_str())) : print_user_import(all);
     return kDone;
 }

@@ -106,9 +106,8 @@ port::Task<Coded<consumer::Assignment>> sync_group(Exchange& exchange, consumer:
     const consumer::AwaitAssignment question{assign.sender};
     // Only the store can tell a follower from a leader that has nothing to share.
     if (assign.shares.empty()) {
-        const auto first = co_await consult(exchange, question);
-        if (!first) co_return first;
-        if (!first->is_leader) co_return co_await wait.settle(question, first->session_ms);
+        const auto first = CO_TRY(co_await consult(exchange, question));
+        if (!first.is_leader) co_return co_await wait.settle(question, first.session_ms);
     }
     CO_TRY(co_await consult(exchange, std::move(assign)));
     co_return co_await wait.settle(question, consumer::kSessionMsMin);

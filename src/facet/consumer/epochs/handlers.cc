@@ -75,9 +75,8 @@ Answer<Consumer*> Beating::identify() {
 
 // A static member that pauses keeps its target until its session ends, so no other member moves.
 Answer<Pulse> Beating::depart() {
-    const auto found = identify();
-    if (!found) return refuse(found.error());
-    Consumer& member = **found;
+    const auto found = TRY(identify());
+    Consumer& member = *found;
     if (sender_.generation == kPauseEpoch && !member.instance.empty()) {
         epoch_group_.vacate(member);
         member.has_left = true;
@@ -167,13 +166,11 @@ Pulse Beating::follow_topics(const Consumer& member) {
 
 Answer<Pulse> Beating::stay() {
     if (joins_ && !epoch_group_.is_open()) {
-        auto wanted = MixedGroup::upgrade(group_, epoch_group_, request_);
-        if (!wanted) return refuse(wanted.error());
-        if (*wanted) return Pulse{.wanted_topics = std::move(*wanted)};
+        auto wanted = TRY(MixedGroup::upgrade(group_, epoch_group_, request_));
+        if (wanted) return Pulse{.wanted_topics = std::move(wanted)};
     }
-    const auto found = joins_ ? admit() : recognize();
-    if (!found) return refuse(found.error());
-    Consumer& member = **found;
+    const auto found = TRY(joins_ ? admit() : recognize());
+    Consumer& member = *found;
     const Settings settings = settings_of(store_, sender_.group);
     const uint64_t bytes_max =
         std::max<uint64_t>(epoch_group_.plan().subscription_bytes, kGroupBytesMax);
@@ -351,11 +348,10 @@ Answer<Admission> MixedGroup::join(const Join& request) {
 }
 
 Answer<Generation> MixedGroup::generation_for(const Sender& sender) {
-    const auto classic = group_.find(sender);
-    if (!classic) return refuse(classic.error());
-    const Consumer& member = *epoch_group_.find(classic->id);
+    const auto classic = TRY(group_.find(sender));
+    const Consumer& member = *epoch_group_.find(classic.id);
     if (member.must_join || member.has_left) return refuse(Refusal::Rebalancing);
-    return Generation{.number = member.epoch, .protocol = classic->protocols.front().name};
+    return Generation{.number = member.epoch, .protocol = classic.protocols.front().name};
 }
 
 Answer<Consumer*> MixedGroup::current_member(const Sender& sender) {
@@ -375,15 +371,13 @@ Answer<Done> MixedGroup::assign(const Assign& request) {
 }
 
 Answer<Assignment> MixedGroup::assignment_for(const Sender& sender) {
-    const auto member = current_member(sender);
-    if (!member) return refuse(member.error());
-    return Assignment{.session_ms = (*member)->session_ms, .bytes = group_.share_of(sender.member)};
+    const auto member = TRY(current_member(sender));
+    return Assignment{.session_ms = member->session_ms, .bytes = group_.share_of(sender.member)};
 }
 
 Answer<Done> MixedGroup::heartbeat(const Sender& sender) {
-    const auto member = current_member(sender);
-    if (!member) return refuse(member.error());
-    if (epoch_group_.is_behind(**member)) return refuse(Refusal::Rebalancing);
+    const auto member = TRY(current_member(sender));
+    if (epoch_group_.is_behind(*member)) return refuse(Refusal::Rebalancing);
     return Done{};
 }
 
