@@ -8,6 +8,7 @@
 #include "client/console/text.h"
 #include "client/link.h"
 #include "client/options.h"
+#include "proto/resp/typed_request.h"
 #include "proto/trace/context.h"
 
 namespace asterias::app {
@@ -74,10 +75,7 @@ RespClient::Command in_trace(RespClient::Command words) {
         request.push_back(Bytes::copy(word));
     if (trace::carrier_of(request) == trace::Carrier::None) return words;
     trace::add_context(request, *context);
-    words.clear();
-    for (const Bytes& word : request)
-        words.push_back(word.str());
-    return words;
+    return resp::strings_of(request);
 }
 
 }  // namespace

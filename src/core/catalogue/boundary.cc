@@ -129,9 +129,8 @@ kv::Reply move(const Order& order, Place place, const kv::Context& context, Boun
         if (!std::ranges::binary_search(next.tracked, order.name))
             next.tracked.insert(std::ranges::lower_bound(next.tracked, order.name), order.name);
         if (!next.role.entry_offset) return number_of(next.tracked_since.value);
-        kv::Reply both = kv::Reply::list();
-        both.items = {number_of(next.tracked_since.value), number_of(next.role.entry_offset)};
-        return both;
+        return kv::Reply::array(number_of(next.tracked_since.value),
+                                number_of(next.role.entry_offset));
     }
     if (order.what == Retire) {
         if (!next.retired_at && !MUTANT(catalogue_retire_ignored)) next.retired_at = entry;
@@ -311,11 +310,7 @@ Result<Order> decode_order(const Bytes& bytes) {
 }
 
 kv::Command command_of(const Order& order, KeyspaceId keyspace) {
-    kv::Command command;
-    command.op = kv::Op::Boundary;
-    command.keyspace = keyspace;
-    command.values.push_back(encode(order));
-    return command;
+    return {.op = kv::Op::Boundary, .keyspace = keyspace, .values = {encode(order)}};
 }
 
 bool is_order(const kv::Command& command, Order::What what) {
@@ -416,12 +411,7 @@ std::optional<Bytes> seek(KeyspaceId keyspace, std::string_view name, const Byte
         !from.view().starts_with(kv::data_prefix(keyspace).view()))
         return std::nullopt;
     const uint32_t database = (uint32_t{from[5]} << 8) | from[6];
-    if (is_of(keyspace, name, from)) {
-        BytesBuilder next(from.size() + 1);
-        next.append(from.view());
-        next.push_back(0);
-        return next.take();
-    }
+    if (is_of(keyspace, name, from)) return kv::next_key(from);
     if (from.view().substr(kv::kDataPrefixBytes) < first)
         return kv::data_key(keyspace, static_cast<uint16_t>(database), first);
     if (database == UINT16_MAX) return std::nullopt;

@@ -42,10 +42,7 @@ std::optional<Reply> parse_options(const std::vector<Bytes>& arguments, Type typ
 }
 
 Reply reply_of(uint64_t cursor, Reply found) {
-    Reply reply = Reply::list();
-    reply.items.push_back(Reply::bulk(Bytes::copy(std::to_string(cursor))));
-    reply.items.push_back(std::move(found));
-    return reply;
+    return Reply::array(Reply::bulk(Bytes::copy(std::to_string(cursor))), std::move(found));
 }
 
 }  // namespace

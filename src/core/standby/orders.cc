@@ -46,10 +46,7 @@ std::vector<Order> cut(std::vector<kv::Write> writes, Cursor before, const Curso
 kv::Command command_of(const Order& order) {
     wire::Writer out(order.writes.size() + 128);
     members::write_member(out.u8(first_byte_of(order.verb)), order);
-    kv::Command command;
-    command.op = kv::Op::Boundary;
-    command.values.push_back(out.take());
-    return command;
+    return {.op = kv::Op::Boundary, .values = {out.take()}};
 }
 
 bool is_order(const kv::Command& command) {

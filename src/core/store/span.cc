@@ -93,35 +93,22 @@ void SpanRead::found(const Bytes& user_key) {
 
 Reply SpanRead::finish(bool ended) {
     if (!error_.empty()) return Reply::error(error_);
-    Reply reply;
     switch (command_.op) {
         case Op::Count:
             return Reply::number(static_cast<int64_t>(count_));
         case Op::Keys:
-            reply.kind = Reply::Kind::Array;
-            reply.items = std::move(keys_);
-            return reply;
+            return {Reply::Kind::Array, 0, {}, std::move(keys_)};
         case Op::RandomKey:
-            reply.kind = Reply::Kind::Array;
-            reply.items.push_back(Reply::number(static_cast<int64_t>(count_)));
-            reply.items.push_back(count_ ? Reply::bulk(chosen_.suffix(kDataPrefixBytes))
-                                         : Reply::nil());
-            return reply;
+            return Reply::array(
+                Reply::number(static_cast<int64_t>(count_)),
+                count_ ? Reply::bulk(chosen_.suffix(kDataPrefixBytes)) : Reply::nil());
         default:
             break;
     }
-    Reply keys;
-    keys.kind = Reply::Kind::Array;
-    keys.items = std::move(keys_);
-    reply.kind = Reply::Kind::Array;
     // The first key behind the last one looked at.
-    BytesBuilder next(last_.size() + 1);
-    next.append(last_.view());
-    next.push_back(0);
-    reply.items.push_back(
-        ended || last_.empty() ? Reply::nil() : Reply::bulk(next.take().suffix(kDataPrefixBytes)));
-    reply.items.push_back(std::move(keys));
-    return reply;
+    Reply next;
+    if (!ended && !last_.empty()) next = Reply::bulk(next_key(last_).suffix(kDataPrefixBytes));
+    return Reply::array(std::move(next), Reply{Reply::Kind::Array, 0, {}, std::move(keys_)});
 }
 
 Reply nothing_there(Op op) {

@@ -36,10 +36,6 @@ char family_of(std::string_view name, Type type) {
     return '$';
 }
 
-bool is_word(const Bytes& argument, std::string_view word) {
-    return resp::equals_ignoring_case(word, argument.view());
-}
-
 bool has_word(const CommandView& command, std::string_view word) {
     return std::ranges::any_of(command.values, [word](const Bytes& v) { return is_word(v, word); });
 }

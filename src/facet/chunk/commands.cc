@@ -56,9 +56,8 @@ Reply get_chunk(Store& store, const Wanted& wanted) {
     }
     auto part = store.get_bytes(key, ByteRange{wanted.offset, wanted.bytes}.within(size->bytes));
     if (!part) return Reply::nil();
-    Reply reply = Reply::list();
-    reply.items = {Reply::number(static_cast<int64_t>(size->bytes)), Reply::bulk(std::move(*part))};
-    return reply;
+    return Reply::array(Reply::number(static_cast<int64_t>(size->bytes)),
+                        Reply::bulk(std::move(*part)));
 }
 
 // Blobs with IDs below `horizon` accept no chunks anyway, so their tombstones can be deleted.

@@ -140,8 +140,7 @@ Reply version(Run& run) {
         const uint64_t group = run.context.group.value * 0x9E37'79B9'7F4A'7C15ull;
         return static_cast<int64_t>((group ^ revision.value) % kMost) + 1;
     };
-    Reply reply;
-    reply.kind = Reply::Kind::Array;
+    Reply reply = Reply::list();
     for (size_t i = 0; i < run.keys.size(); ++i) {
         const bool stored = run.stored(i);
         if (const Record* r = run.live(i)) {

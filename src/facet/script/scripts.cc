@@ -239,10 +239,7 @@ Reply scan_keys(ScriptRun& script, const resp::Request& words) {
     if (keys.kind == Reply::Kind::Error) return std::move(keys);
     const uint64_t cursor = next ? cursor_of(*next) : 0;
     if (next) script.host.places[cursor] = std::move(*next);
-    Reply reply = Reply::list();
-    reply.items.push_back(Reply::bulk(Bytes::copy(std::to_string(cursor))));
-    reply.items.push_back(std::move(keys));
-    return reply;
+    return Reply::array(Reply::bulk(Bytes::copy(std::to_string(cursor))), std::move(keys));
 }
 
 ScriptRun::ScriptRun(const Run& run)

@@ -66,8 +66,7 @@ Reply get_ex(Run& run) {
 }
 
 Reply mget(Run& run) {
-    Reply reply;
-    reply.kind = Reply::Kind::Array;
+    Reply reply = Reply::list();
     size_t bytes = 0;
     for (size_t i = 0; i < run.keys.size(); ++i) {
         const Record* r = run.live(i);

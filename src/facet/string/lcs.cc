@@ -52,12 +52,7 @@ private:
     std::vector<uint32_t> cells_;
 };
 
-Reply list(std::vector<Reply> items) {
-    Reply reply;
-    reply.kind = Reply::Kind::Array;
-    reply.items = std::move(items);
-    return reply;
-}
+Reply list(std::vector<Reply> items) { return {Reply::Kind::Array, 0, {}, std::move(items)}; }
 
 Reply range(size_t first, size_t length) {
     return list({Reply::number(static_cast<int64_t>(first)),
