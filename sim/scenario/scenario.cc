@@ -259,12 +259,9 @@ private:
             step.at.high > kLongest || step.at.low > step.at.high)
             return bad("expected `at TIME VERB ...`, TIME a time or range from 0s to 24h");
         const Verb* verb = find_verb(words[2]);
-        if (!verb) {
-            std::vector<std::string_view> known;
-            for (const Verb& v : kVerbs)
-                known.push_back(v.name);
-            return bad("unknown verb '" + words[2] + "'; known: " + joined(known));
-        }
+        if (!verb)
+            return bad("unknown verb '" + words[2] +
+                       "'; known: " + join_text(kVerbs, ", ", &Verb::name));
         step.verb = words[2];
         size_t next = 3;
         if (verb->who) TRY(take_names(words, next, *verb, step.who));
@@ -314,12 +311,7 @@ private:
 
     Result<void> expected(const std::vector<std::string>& words) {
         const Hope* hope = words.size() < 2 ? nullptr : find_hope(words[1]);
-        if (!hope) {
-            std::vector<std::string_view> known;
-            for (const Hope& h : kHopes)
-                known.push_back(h.name);
-            return bad("expect needs one of " + joined(known));
-        }
+        if (!hope) return bad("expect needs one of " + join_text(kHopes, ", ", &Hope::name));
         Expectation one;
         one.what = words[1];
         TRY(take_params("expect " + one.what, words, 2, one, *hope));
@@ -336,11 +328,9 @@ private:
                 one.minimum == 0)
                 return bad("expected metric>=number from 1, found '" + words[i] + "'");
             one.metric = words[i].substr(0, sign);
-            std::vector<std::string_view> known;
-            for (const Metric& metric : metrics())
-                known.push_back(metric.name);
             if (!find_metric(one.metric))
-                return bad("unknown metric '" + one.metric + "'; known: " + joined(known));
+                return bad("unknown metric '" + one.metric +
+                           "'; known: " + join_text(metrics(), ", ", &Metric::name));
             for (const Requirement& other : scenario.required)
                 if (other.metric == one.metric) return bad(one.metric + " is required twice");
             scenario.required.push_back(std::move(one));

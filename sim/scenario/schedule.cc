@@ -5,6 +5,7 @@
 #include <map>
 #include <numeric>
 
+#include "base/text.h"
 #include "sim/scenario/params.h"
 #include "sim/scenario/text.h"
 
@@ -306,18 +307,13 @@ private:
 };
 
 std::string names(const Nodes& nodes) {
-    std::string out;
-    for (const uint32_t node : nodes)
-        out += (out.empty() ? "n" : ",n") + std::to_string(node + 1);
-    return out;
+    return join_text(nodes, ",", [](uint32_t node) { return "n" + std::to_string(node + 1); });
 }
 
 std::string names(const std::vector<Link>& links) {
-    std::string out;
-    for (const Link& link : links)
-        out += (out.empty() ? "n" : ",n") + std::to_string(link.from + 1) + ">n" +
-               std::to_string(link.to + 1);
-    return out;
+    return join_text(links, ",", [](const Link& link) {
+        return "n" + std::to_string(link.from + 1) + ">n" + std::to_string(link.to + 1);
+    });
 }
 
 // Whom a name means; a role that was not given out is a node's number.

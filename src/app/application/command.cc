@@ -5,6 +5,7 @@
 
 #include "app/admin/invocation.h"
 #include "app/application/handlers.h"
+#include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
@@ -129,10 +130,7 @@ std::vector<std::string> texts_in(const json::Value& reply, std::string_view nam
 }
 
 std::string lines_of_grants(const char* heading, const std::vector<std::string>& grants) {
-    std::string text = grants.empty() ? "" : heading;
-    for (const std::string& grant : grants)
-        text += "\n  " + shown(grant);
-    return text;
+    return grants.empty() ? "" : heading + ("\n  " + join_text(grants, "\n  ", shown));
 }
 
 // This is a GET, because a node of 0.3.0 would ignore dry_run in a change, and make the change.

@@ -114,9 +114,7 @@ std::string stale_reads(const Choice& usual) {
 }
 
 std::string of_sync(const Terms& terms, uint32_t copies) {
-    std::string nodes;
-    for (const NodeId node : terms.excused)
-        nodes += (nodes.empty() ? "" : ",") + to_string(node.value);
+    const auto nodes = join_text(terms.excused, ",", [](NodeId id) { return to_string(id.value); });
     const std::string except = terms.excused.size() > 1 ? "those on nodes " : "that on node ";
     return "every side refuses commands while any of its " + to_string(copies) +
            " replicas is cut off" + (nodes.empty() ? "" : " (except " + except + nodes + ")") +

@@ -44,11 +44,7 @@ Bytes encode(const Record& record) {
     out.varint(record.survivors.size());
     for (const auto& [node, nonce] : record.survivors)
         out.varint(node.value).u64(nonce);
-    out.varint(record.seeds.size());
-    for (const Seed& seed : record.seeds) {
-        out.varint(seed.group.value).varint(seed.node.value).varint(seed.replica.value);
-        out.varint(seed.last_replica.value).varint(seed.index.value).varint(seed.term.value);
-    }
+    members::write_member(out, record.seeds);
     return out.take();
 }
 
@@ -63,8 +59,8 @@ Result<Record> decode_record(const Bytes& bytes) {
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
         record.survivors.push_back({NodeId(in.varint()), in.u64()});
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
-        const Seed seed{GroupId(in.varint()),   NodeId(in.varint()),   ReplicaId(in.varint()),
-                        ReplicaId(in.varint()), LogIndex(in.varint()), Term(in.varint())};
+        Seed seed;
+        members::read_member(in, seed);
         if (!is_valid(seed) || (!record.seeds.empty() && seed.group <= record.seeds.back().group))
             in.set_failed();
         record.seeds.push_back(seed);

@@ -24,6 +24,7 @@ struct Seed {
     LogIndex index;
     Term term;
     bool operator==(const Seed&) const = default;
+    WIRE_FIELDS(group, node, replica, last_replica, index, term)
 };
 
 struct Survivor {

@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "base/checksum/crc32c.h"
+#include "base/text.h"
 #include "wire/text.h"
 
 namespace asterias::restore {
@@ -54,10 +55,7 @@ bool continues(const History& later, const History& earlier) {
 }
 
 std::string lines_of(const std::vector<History>& all) {
-    std::string lines;
-    for (const History& history : all)
-        lines += "\n  " + describe(history);
-    return lines;
+    return join_text(all, "", [](const History& history) { return "\n  " + describe(history); });
 }
 
 // Two histories differ from their first entries on, so older checksums can be dropped.

@@ -240,9 +240,7 @@ void Subscriber::stop_listening(CommandId id, const resp::Request& request,
                                 resp::ReplyWriter& out) {
     const Verb verb = verb_of(id);
     auto& mine = names_of(verb.kind);
-    std::vector<Bytes> names;
-    for (const auto& name : request.arguments().subspan(1))
-        names.push_back(name);
+    std::vector<Bytes> names(request.begin() + 1, request.end());
     if (names.empty())
         for (const auto& name : mine)
             names.push_back(Bytes::copy(name));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "edge/file/download.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/browser/cors.h"
@@ -41,10 +42,9 @@ bool is_label(const file::Header& header) {
 }
 
 std::string without_framing(std::string_view encodings) {
-    std::string kept;
-    for (const std::string_view item : http::items_of(encodings))
-        if (item != "aws-chunked") kept.append(kept.empty() ? "" : ", ").append(item);
-    return kept;
+    std::vector<std::string_view> kept = http::items_of(encodings);
+    std::erase(kept, "aws-chunked");
+    return join_text(kept, ", ");
 }
 
 Checked<std::string_view> only_tag_in(std::string_view header) {

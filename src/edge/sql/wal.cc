@@ -1,5 +1,6 @@
 #include "edge/sql/wal.h"
 
+#include "base/text.h"
 #include "edge/shared/gateway.h"
 #include "edge/sql/limits.def"
 #include "facet/file_commands/api.h"
@@ -108,9 +109,7 @@ port::Task<Result<Bytes>> Wal::fetch_rest(stream::WalPosition position, size_t b
     for (const json::Value& piece : answer.array("pieces"))
         commands.push_back(api::FileGet{folder + piece.text.str()});
     const std::vector<Bytes> pieces = CO_TRY(co_await run(std::move(commands), deadline));
-    std::string rest;
-    for (const Bytes& piece : pieces)
-        rest += piece.view();
+    std::string rest = join_text(pieces, "", &Bytes::view);
     if (rest.size() != answer.number("bytes"))
         co_return fail(Errc::Conflict, "the files have changed");
     co_return Bytes::copy(rest);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/text.h"
 #include "facet/queue/exchanges/exchange_types.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/topology.h"
@@ -212,10 +213,7 @@ private:
 }  // namespace
 
 std::string path_of(std::string_view pattern) {
-    std::string path;
-    for (const std::string& word : path_words(pattern))
-        path += word;
-    return path.append(kPathEnd);
+    return join_text(path_words(pattern), "").append(kPathEnd);
 }
 
 Checked<> check_binding(Routing routing, const Bytes& arguments) {

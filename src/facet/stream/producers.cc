@@ -2,6 +2,7 @@
 #include "facet/stream/producers.h"
 
 #include "base/check.h"
+#include "base/text.h"
 #include "facet/stream/replies.h"
 #include "wire/xxh3/xxh3.h"
 
@@ -168,10 +169,7 @@ Bytes message_id_of(std::span<const Bytes> fields) {
     for (size_t i = 0; i + 1 < fields.size(); i += 2)
         pairs.push_back(xxh3::raw128(fields[i].view()) + xxh3::raw128(fields[i + 1].view()));
     std::ranges::sort(pairs);
-    std::string all;
-    for (const std::string& pair : pairs)
-        all += pair;
-    return Bytes::copy(xxh3::raw128(all));
+    return Bytes::copy(xxh3::raw128(join_text(pairs, "")));
 }
 
 // Other settings make the stream forget its message IDs, as in Redis.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/text.h"
 #include "core/store/arguments.h"
 #include "proto/resp/arguments.h"
 
@@ -51,13 +52,9 @@ Result<Cursor> read_cursor(std::string_view text, int64_t least) {
 }
 
 std::string text_of(const Cursor& cursor) {
-    std::string text;
-    for (const auto& [partition, offset] : cursor)
-        text.append(text.empty() ? "" : ",")
-            .append(std::to_string(partition))
-            .append(":")
-            .append(std::to_string(offset));
-    return text;
+    return join_text(cursor, ",", [](const auto& at) {
+        return std::to_string(at.first) + ":" + std::to_string(at.second);
+    });
 }
 
 int64_t TopicPosition::offset_in(int32_t partition, const topic::Position& position,

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "proto/caching/limits.def"
 
 namespace asterias::caching {
@@ -259,10 +260,7 @@ std::optional<std::string> vary_of(const http::Message& response) {
                 return std::nullopt;
         }
     }
-    std::string joined;
-    for (const std::string& name : names)
-        joined.append(joined.empty() ? "" : ",").append(name);
-    return joined;
+    return join_text(names, ",");
 }
 
 std::string selector_of(const http::Message& request, std::string_view names) {

@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/result.h"
+#include "base/text.h"
 #include "proto/http/url.h"
 #include "proto/s3/dates.h"
 #include "proto/s3/payload.h"
@@ -179,10 +180,7 @@ std::string canonical_query(const Request& request) {
         if (name != "X-Amz-Signature")
             pairs.emplace_back(http::percent_encoded(name), http::percent_encoded(value));
     std::ranges::sort(pairs);
-    std::string text;
-    for (const auto& [name, value] : pairs)
-        text.append(text.empty() ? "" : "&").append(name).append("=").append(value);
-    return text;
+    return join_text(pairs, "&", [](const auto& pair) { return pair.first + "=" + pair.second; });
 }
 
 Checked<std::string> signed_payload(const Request& request, const Claim& claim) {

@@ -95,15 +95,6 @@ void ModeTrial::work(size_t mode, size_t node) {
 
 json::Object ModeTrial::to_json() const {
     const std::lock_guard lock(mutex_);
-    const auto client_json = [](const Client& client) {
-        return json::Object()
-            .add("answers", client.answers)
-            .add("trouble", client.trouble)
-            .add("acknowledged", client.acknowledged)
-            .add("reads", client.reads)
-            .add("sees", client.sees)
-            .add("lacks", client.lacks);
-    };
     json::Array modes;
     for (size_t mode = 0; mode < kModes.size(); ++mode) {
         uint64_t acknowledged = 0;
@@ -113,7 +104,7 @@ json::Object ModeTrial::to_json() const {
                       .add("mode", kModes[mode])
                       .add("acknowledged", acknowledged)
                       .add("agrees_since_ms", sides_[mode].agrees_since_ms)
-                      .add("nodes", json::Array::of(sides_[mode].clients, client_json)));
+                      .add("nodes", json::Array::of(sides_[mode].clients, admin::to_json<Client>)));
     }
     return json::Object()
         .add("state", is_running_    ? "running"

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "client/client.h"
+#include "wire/admin/fields.h"
 #include "wire/json/writer.h"
 
 namespace asterias::app {
@@ -32,6 +33,7 @@ private:
         bool reads = false;    // its last read has succeeded
         // In that read: all writes, and those that were acknowledged before it and are missing.
         uint64_t sees = 0, lacks = 0;
+        JSON_FIELDS(answers, trouble, acknowledged, reads, sees, lacks)
     };
     struct Side {
         std::vector<Client> clients;  // by node

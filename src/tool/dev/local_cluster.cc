@@ -114,10 +114,7 @@ std::string last_words(const std::string& file, uintmax_t from) {
         lines.push_back(line);
         if (lines.size() > kLines) lines.erase(lines.begin());
     }
-    std::string text;
-    for (const auto& line : lines)
-        text += "\n  | " + line;
-    return text;
+    return lines.empty() ? "" : "\n  | " + join_text(lines, "\n  | ");
 }
 
 bool all_have_leaders(const json::Value& status) {

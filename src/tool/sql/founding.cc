@@ -171,12 +171,7 @@ SqlOutcome<> start_first_copy(Site& site, const Server& server, uint64_t node,
     TRY(retire_former_user(site, name));
     job::Spec spec = program_of(server, login, node);
     if (!origin.server.empty()) TRY(set_rules(site, name, {"%R~" + files_of(origin.server) + "*"}));
-    spec.environment.push_back({"SQL_FOUNDING", json::Object()
-                                                    .add("base", origin.base)
-                                                    .add("at", origin.at)
-                                                    .add("former", origin.former)
-                                                    .add("version", origin.version)
-                                                    .text()});
+    spec.environment.push_back({"SQL_FOUNDING", admin::to_json(origin).text()});
     return site.jobs.start(prefix_of(name) + std::to_string(node), std::move(spec));
 }
 

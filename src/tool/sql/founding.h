@@ -18,6 +18,7 @@ struct Origin {
     // upgraded.
     uint64_t former = 0;
     uint64_t version = 0;  // of PostgreSQL, or 0 for the newest
+    JSON_FIELDS(base, at, former, version)
 
     Duration patience() const { return base.empty() && former == 0 ? kStartTime : kRestoreTime; }
 };

@@ -52,11 +52,8 @@ std::string tls_options_of(Driver driver, const Entrance& entrance) {
     if (driver == Driver::Node) return "?sslmode=no-verify";
     if (driver == Driver::Pgx) return "?sslmode=require";
     if (entrance.has_own_host) return "?sslmode=require&channel_binding=require";
-    std::vector<std::string> addresses;
-    addresses.reserve(entrance.ports.size());
-    for (const Entrance::Port& one : entrance.ports)
-        addresses.push_back(one.numeric_host);
-    return "?hostaddr=" + join_text(addresses, ",") + "&sslmode=require&channel_binding=require";
+    return "?hostaddr=" + join_text(entrance.ports, ",", &Entrance::Port::numeric_host) +
+           "&sslmode=require&channel_binding=require";
 }
 
 }  // namespace
