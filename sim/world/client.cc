@@ -69,7 +69,6 @@ port::Task<> Client::connect() {
         co_await port::sleep(shard_, kConnectPause);
         co_return;
     }
-    ++seen_.reconnects;
     connection_ = std::move(*made);
     node_ = door.node;
     broken_ = false;

@@ -36,7 +36,7 @@ struct Observations {
     std::vector<std::string> strange;           // replies that no honest server gives
     std::vector<Question> asked;                // by its end
     uint64_t next_connection = 1;
-    uint64_t reconnects = 0, timeouts = 0, replies_lost = 0;
+    uint64_t timeouts = 0, replies_lost = 0;
     double lose_reply = 0;  // chance, in force
 };
 

@@ -294,4 +294,9 @@ int run_check(Invocation& call, std::initializer_list<const char*> names) {
     return plan ? pass_plan(call, *plan).error() : plan.error();
 }
 
+int Invocation::print(const std::string& body, const std::string& sentence) const {
+    caller.json ? std::fputs(body.c_str(), stdout) : std::puts(sentence.c_str());
+    return kDone;
+}
+
 }  // namespace asterias::app

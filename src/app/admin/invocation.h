@@ -64,6 +64,8 @@ public:
     std::map<uint64_t, std::string> ask_every_node(const Arguments& query, uint64_t skipped = 0);
     // Returns the body of a successful response. Fails in the same way as ask().
     std::expected<std::string, int> body_of(Result<HttpAnswer> answer) const;
+    // Prints the body with --json, and else the sentence. Returns kDone.
+    int print(const std::string& body, const std::string& sentence) const;
     const port::Address& address() const { return doors_.present(); }
 
     // The functions below are for changes that continue even if the accepting node fails.

@@ -239,10 +239,8 @@ int delete_until_done(Invocation& call) {
         if (reply.boolean("done")) {
             const std::string revoked =
                 lines_of_grants(" These rights are revoked:", texts_in(reply, "revoked"));
-            call.caller.json ? void(std::fputs(body.c_str(), stdout))
-                             : void(std::printf("The application %s is deleted.%s\n",
-                                                reply.string("name").c_str(), revoked.c_str()));
-            return kDone;
+            return call.print(body,
+                              "The application " + reply.string("name") + " is deleted." + revoked);
         }
         const std::string obstacle = reply.string("obstacle");
         if (obstacle.empty()) progressed = Clock::now();

@@ -276,11 +276,7 @@ const char* outcome_of_certificate(const std::string& op) {
 int run_certificate_change(Invocation& call) {
     TRY_USAGE(call.caller, read_local_inputs(call.arguments));
     const auto body = TRY_OR_EXIT(call.ask());
-    if (call.caller.json)
-        std::fputs(body.c_str(), stdout);
-    else
-        std::puts(outcome_of_certificate(call.arguments.op()));
-    return kDone;
+    return call.print(body, outcome_of_certificate(call.arguments.op()));
 }
 
 std::string minute_text(int64_t wall_ms) {

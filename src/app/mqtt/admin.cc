@@ -147,13 +147,9 @@ int run_bridge_change(Invocation& call) {
     const auto body = TRY_OR_EXIT(call.ask());
     if (!json::parse_or_null(body).boolean("changed"))
         return call.caller.fail(kCheckFailed, "there is no such bridge");
-    if (call.caller.json)
-        std::fputs(body.c_str(), stdout);
-    else
-        std::puts(adds
-                      ? "Stored the bridge. See whether it connects with asterias mqtt bridge list."
-                      : "Removed the bridge and its waiting messages.");
-    return kDone;
+    return call.print(
+        body, adds ? "Stored the bridge. See whether it connects with asterias mqtt bridge list."
+                   : "Removed the bridge and its waiting messages.");
 }
 
 void print_bridges(const json::Value& reply, const Arguments&) {
@@ -337,13 +333,10 @@ int run_mqtt_change(Invocation& call) {
     const std::string op = call.arguments.op(), subject = op == "delete" ? "session" : "feed";
     if (op != "feed" && !json::parse_or_null(body).boolean("changed"))
         return call.caller.fail(kCheckFailed, "there is no such " + subject);
-    if (call.caller.json)
-        std::fputs(body.c_str(), stdout);
-    else if (op == "feed")
-        std::puts("The feed takes the messages from now on. See it with asterias mqtt list.");
-    else
-        std::printf("Deleted the %s and its waiting messages.\n", subject.c_str());
-    return kDone;
+    if (op == "feed")
+        return call.print(
+            body, "The feed takes the messages from now on. See it with asterias mqtt list.");
+    return call.print(body, "Deleted the " + subject + " and its waiting messages.");
 }
 
 std::vector<Operation> mqtt_bridge_operations() {

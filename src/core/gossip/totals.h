@@ -33,8 +33,6 @@ public:
     // A member without a value takes part, and does not count.
     Aggregate(NodeId self, Mode mode, std::optional<double> value, peer::Sampler sampler);
 
-    // It counts from the next epoch on.
-    void set_value(double value) { value_ = value; }
     // One member begins an epoch. The others join it with the first message that they receive.
     void begin_epoch();
     void receive(NodeId from, const Message& message);

@@ -105,7 +105,6 @@ public:
     void pause(bool is_paused);
     // Ends the exchange. The receiver gets no further callbacks.
     void cancel();
-    bool is_active() const { return target_ != nullptr; }
     // The address of the instance of the current attempt, or an empty text.
     std::string instance() const {
         if (!target_ || !call_.member) return {};

@@ -116,7 +116,6 @@ public:
     explicit Builder(const Head& head) : head_(head) { head_.count = 0; }
 
     void add(const Record& record);
-    size_t inflated_bytes() const { return all_.size(); }
     // Requires: a record was added.
     Valid finish();
 
