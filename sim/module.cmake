@@ -1,4 +1,4 @@
-module(COLD DEPS base proto/cli sim/replay lab/experiments sim/scenario sim/world)
+module(COLD DEPS base wire proto/cli sim/replay lab/experiments sim/scenario sim/world)
 # The texts of its scenarios are part of the program.
 file(GLOB scenarios CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/sim/scenarios/*.txt)
 add_custom_command(OUTPUT ${CMAKE_BINARY_DIR}/house_scenarios.cc

@@ -1,7 +1,6 @@
 #include "sim/sweep.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cinttypes>
 #include <cstdio>
 #include <cstdlib>
@@ -13,6 +12,7 @@
 
 #include "base/check.h"
 #include "sim/minimise.h"
+#include "wire/members.h"
 
 namespace asterias::sim {
 namespace {
@@ -129,76 +129,36 @@ SeedOutcome run_measured(const Scenario& scenario, uint64_t seed, bool twice, co
 
 namespace {
 
-void put(std::string& out, std::string_view name, std::string_view value) {
-    out += std::string(name) + " " + std::to_string(value.size()) + " " + std::string(value) + "\n";
+// Visits all members except the two times and the sites.
+void visit_plain_members(auto& o, const auto& visit) {
+    auto& s = o.stats;
+    visit(s.seed, s.verdict, s.failure, s.operations, s.unknown, s.failed, s.leader_changes,
+          s.crashes, s.crashes_losing_data, s.partitions, s.snapshots, s.members, s.stages,
+          s.fault_hits, o.hash, o.events, o.profile, o.explanation);
 }
-
-// "name size bytes\n" again and again.
-std::map<std::string, std::string> fields_of(std::string_view text) {
-    std::map<std::string, std::string> fields;
-    while (true) {
-        const size_t space = text.find(' ');
-        if (space == std::string_view::npos) return fields;
-        size_t size = 0;
-        const auto [end, error] =
-            std::from_chars(text.data() + space + 1, text.data() + text.size(), size);
-        const size_t at = static_cast<size_t>(end - text.data()) + 1;
-        if (error != std::errc() || at + size >= text.size()) return fields;
-        fields[std::string(text.substr(0, space))] = text.substr(at, size);
-        text.remove_prefix(at + size + 1);
-    }
-}
-
-uint64_t number(const std::string& text) {
-    uint64_t value = 0;
-    std::from_chars(text.data(), text.data() + text.size(), value);
-    return value;
-}
-
-struct Figure {
-    const char* name;
-    uint64_t SeedStats::* at;
-};
-constexpr Figure kFigures[] = {
-    {"operations", &SeedStats::operations},
-    {"unknown", &SeedStats::unknown},
-    {"failed", &SeedStats::failed},
-    {"leader_changes", &SeedStats::leader_changes},
-    {"crashes", &SeedStats::crashes},
-    {"crashes_losing_data", &SeedStats::crashes_losing_data},
-    {"partitions", &SeedStats::partitions},
-    {"snapshots", &SeedStats::snapshots},
-    {"members", &SeedStats::members},
-    {"stages", &SeedStats::stages},
-    {"fault_hits", &SeedStats::fault_hits},
-};
 
 }  // namespace
 
 std::string encode(const SeedOutcome& o) {
-    std::string out;
-    put(out, "seed", std::to_string(o.stats.seed));
-    put(out, "verdict", std::to_string(static_cast<int>(o.stats.verdict)));
-    put(out, "failure", o.stats.failure);
-    for (const Figure& f : kFigures)
-        put(out, f.name, std::to_string(o.stats.*f.at));
-    put(out, "simulated_us",
-        std::to_string(static_cast<uint64_t>(o.stats.simulated_seconds * 1e6)));
-    put(out, "cpu_us", std::to_string(static_cast<uint64_t>(o.stats.cpu_seconds * 1e6)));
+    wire::Writer out;
+    visit_plain_members(o, [&](const auto&... all) { (members::write_member(out, all), ...); });
+    out.u64(static_cast<uint64_t>(o.stats.simulated_seconds * 1e6));
+    out.u64(static_cast<uint64_t>(o.stats.cpu_seconds * 1e6)).varint(o.stats.sites.size());
     for (const auto& [site, hits] : o.stats.sites)
-        put(out, "site:" + site, std::to_string(hits));
-    put(out, "hash", std::to_string(o.hash));
-    put(out, "events", std::to_string(o.events));
-    put(out, "profile", o.profile);
-    put(out, "explanation", o.explanation);
-    put(out, "end", "");
-    return out;
+        out.bytes(site).varint(hits);
+    return out.take().str();
 }
 
 SeedOutcome decode(uint64_t seed, const Remains& remains) {
     SeedOutcome o;
-    auto fields = fields_of(remains.output);
-    if (!remains.ended_well || !fields.contains("end")) {
+    wire::Reader in(Bytes::copy(remains.output));
+    visit_plain_members(o, [&](auto&... all) { (members::read_member(in, all), ...); });
+    o.stats.simulated_seconds = static_cast<double>(in.u64()) / 1e6;
+    o.stats.cpu_seconds = static_cast<double>(in.u64()) / 1e6;
+    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left)
+        o.stats.sites.insert({in.bytes().str(), in.varint()});
+    if (!remains.ended_well || !in.ok()) {
+        o = SeedOutcome();
         o.stats.seed = seed;
         o.stats.verdict = Verdict::Violation;
         std::string last = remains.errors;
@@ -207,21 +167,7 @@ SeedOutcome decode(uint64_t seed, const Remains& remains) {
         last.erase(0, last.find_last_of('\n') + 1);
         o.stats.failure = "process: " + (last.empty() ? remains.how : last);
         o.explanation = "the process of this seed ended: " + remains.how + "\n" + remains.errors;
-        return o;
     }
-    o.stats.seed = number(fields["seed"]);
-    o.stats.verdict = static_cast<Verdict>(number(fields["verdict"]));
-    o.stats.failure = fields["failure"];
-    for (const Figure& f : kFigures)
-        o.stats.*f.at = number(fields[f.name]);
-    o.stats.simulated_seconds = static_cast<double>(number(fields["simulated_us"])) / 1e6;
-    o.stats.cpu_seconds = static_cast<double>(number(fields["cpu_us"])) / 1e6;
-    for (const auto& [name, value] : fields)
-        if (name.starts_with("site:")) o.stats.sites[name.substr(5)] = number(value);
-    o.hash = number(fields["hash"]);
-    o.events = number(fields["events"]);
-    o.profile = fields["profile"];
-    o.explanation = fields["explanation"];
     return o;
 }
 

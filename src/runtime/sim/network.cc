@@ -286,26 +286,18 @@ bool Network::show_data(Stream& stream, int side, SimConnection& connection) {
     if (connection.paused()) return false;
     if (!end.arrived.empty()) {
         end.fresh = true;
-        if (end.unread.size() + end.bytes_arrived >= end.wanted) {
-            if (end.unread.empty() && end.arrived.size() == 1) {
+        const size_t bytes = end.unread.size() + end.bytes_arrived;
+        // If more is wanted than the window holds, the runtime reads it out of the kernel.
+        if (bytes >= end.wanted || end.bytes_arrived >= stream.window_bytes / 2) {
+            if (bytes >= end.wanted && end.unread.empty() && end.arrived.size() == 1) {
                 end.unread = std::move(end.arrived.front());
             } else {
-                BytesBuilder all(end.unread.size() + end.bytes_arrived);
+                BytesBuilder all(std::max(bytes, end.wanted));
                 all.append(end.unread.view());
                 for (const Bytes& piece : end.arrived)
                     all.append(piece.view());
                 end.unread = all.take();
             }
-            end.arrived.clear();
-            end.bytes_arrived = 0;
-            window_opened(stream, side);
-        } else if (end.bytes_arrived >= stream.window_bytes / 2) {
-            // More is wanted than the window holds: the runtime reads it out of the kernel.
-            BytesBuilder all(end.wanted);
-            all.append(end.unread.view());
-            for (const Bytes& piece : end.arrived)
-                all.append(piece.view());
-            end.unread = all.take();
             end.arrived.clear();
             end.bytes_arrived = 0;
             window_opened(stream, side);
