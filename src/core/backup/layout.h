@@ -158,4 +158,9 @@ bool is_one_history(const stream::Lineage& a, const stream::Lineage& b);
 // Returns true if a cluster with this lineage cannot have written all these segments.
 bool has_foreign(const stream::Lineage& own, const std::set<SegmentName>& segments);
 
+// True if the store has answered, but lacks the file or has a damaged one.
+inline bool is_loss(const Error& error) {
+    return error.code == Errc::NotFound || error.code == Errc::Corrupt;
+}
+
 }  // namespace asterias::backup

@@ -63,6 +63,9 @@ void get(wire::Reader& in, std::vector<T>& items) {
         get(in, items.emplace_back());
 }
 
+void put_all(wire::Writer& out, const auto&... parts) { (put(out, parts), ...); }
+void get_all(wire::Reader& in, auto&... parts) { (get(in, parts), ...); }
+
 template <typename Enum>
 Enum get_up_to(wire::Reader& in, Enum last) {
     const uint8_t value = in.u8();
@@ -92,54 +95,37 @@ void get(wire::Reader& in, EtcdRule& rule) {
 }
 
 void put(wire::Writer& out, const Selector& selector) {
-    put(out, selector.commands);
-    put(out, selector.patterns);
+    put_all(out, selector.commands, selector.patterns);
 }
 void get(wire::Reader& in, Selector& selector) {
-    get(in, selector.commands);
-    get(in, selector.patterns);
+    get_all(in, selector.commands, selector.patterns);
     for (const std::string& rule : selector.commands)
         if (!rule.starts_with('+') && !rule.starts_with('-')) in.set_failed();
 }
 
-void put(wire::Writer& out, const Binding& binding) {
-    put(out, binding.role);
-    put(out, binding.scopes);
-}
-void get(wire::Reader& in, Binding& binding) {
-    get(in, binding.role);
-    get(in, binding.scopes);
-}
+void put(wire::Writer& out, const Binding& binding) { put_all(out, binding.role, binding.scopes); }
+void get(wire::Reader& in, Binding& binding) { get_all(in, binding.role, binding.scopes); }
 
 void put(wire::Writer& out, const Token& token) {
     out.bytes(token.id).bytes(token.digest);
     out.varint(static_cast<uint64_t>(token.created)).varint(static_cast<uint64_t>(token.expires));
 }
 void get(wire::Reader& in, Token& token) {
-    get(in, token.id);
-    get(in, token.digest);
+    get_all(in, token.id, token.digest);
     token.created = static_cast<int64_t>(in.varint());
     token.expires = static_cast<int64_t>(in.varint());
 }
 
 void put(wire::Writer& out, const User& user) {
     out.varint(user.serial).u8(user.enabled).u8(user.no_password);
-    put(out, user.passwords);
-    put(out, user.subjects);
-    put(out, user.tokens);
-    put(out, user.roles);
-    put(out, user.selectors);
+    put_all(out, user.passwords, user.subjects, user.tokens, user.roles, user.selectors);
     out.varint(user.connections_max).varint(user.commands_per_second);
 }
 void get(wire::Reader& in, User& user) {
     user.serial = in.varint();
     user.enabled = in.u8() != 0;
     user.no_password = in.u8() != 0;
-    get(in, user.passwords);
-    get(in, user.subjects);
-    get(in, user.tokens);
-    get(in, user.roles);
-    get(in, user.selectors);
+    get_all(in, user.passwords, user.subjects, user.tokens, user.roles, user.selectors);
     user.connections_max = in.varint();
     user.commands_per_second = in.varint();
     if (user.serial == 0 || user.selectors.empty()) in.set_failed();
@@ -206,15 +192,11 @@ void get_additions(wire::Reader& in, Selectors& selectors) {
 }
 void put_additions(wire::Writer& out, const User& user) {
     put_additions(out, user.selectors);
-    put(out, user.tags);
-    put(out, user.permissions);
-    put(out, user.topic_permissions);
+    put_all(out, user.tags, user.permissions, user.topic_permissions);
 }
 void get_additions(wire::Reader& in, User& user) {
     get_additions(in, user.selectors);
-    get(in, user.tags);
-    get(in, user.permissions);
-    get(in, user.topic_permissions);
+    get_all(in, user.tags, user.permissions, user.topic_permissions);
 }
 
 // These four handle what the fifth format adds behind a user. It adds nothing to a role.

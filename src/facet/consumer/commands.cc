@@ -138,18 +138,6 @@ Answer<Groups> list_groups(Store& store, const List& request) {
     return result;
 }
 
-Answer<Admission> growing_join(Store& store, const Join& request) {
-    return join_group(store, request);
-}
-
-Answer<Done> growing_commit(Store& store, const Commit& request) {
-    return commit_offsets(store, request);
-}
-
-Answer<Grant> growing_init_producer(Store& store, const InitProducer& request) {
-    return init_producer(store, request);
-}
-
 Answer<Done> locate(Store&, const Locate&) { return Done{}; }
 
 kv::Reply on_lease_end(kv::Run& run) {

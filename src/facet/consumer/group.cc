@@ -1,10 +1,10 @@
 #include "facet/consumer/group.h"
 
-#include <cstdio>
 #include <map>
 
 #include "base/big_endian.h"
 #include "facet/consumer/epochs/calls.h"
+#include "wire/text.h"
 
 namespace asterias::consumer {
 namespace {
@@ -52,11 +52,8 @@ std::string new_member_id(const Join& request, const kv::Context& context) {
     std::string id = request.sender.instance.empty() ? request.client : request.sender.instance;
     id.resize(std::min(id.size(), kClientBytesInId));
     std::erase_if(id, [](char byte) { return byte < ' ' || byte > '~'; });
-    char digits[40];
-    std::snprintf(digits, sizeof digits, "-%016llx%llx",
-                  static_cast<unsigned long long>(context.random),
-                  static_cast<unsigned long long>(context.revision.value));
-    return id + digits;
+    return id + "-" + wire::zero_padded(context.random, 16, 16) +
+           wire::zero_padded(context.revision.value, 1, 16);
 }
 
 Answer<Member> member_of(const Join& request) {

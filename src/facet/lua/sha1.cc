@@ -4,6 +4,9 @@
 #include <bit>
 #include <cstdint>
 
+#include "base/ascii.h"
+#include "base/big_endian.h"
+
 namespace asterias::lua {
 namespace {
 
@@ -45,14 +48,12 @@ std::string sha1_hex(std::string_view text) {
         add_block(digest, text);
     std::string tail = std::string(text) + '\x80';
     tail.resize((tail.size() + 8 > kBlockBytes ? 2 * kBlockBytes : kBlockBytes) - 8);
-    for (int shift = 56; shift >= 0; shift -= 8)
-        tail.push_back(static_cast<char>(bits >> shift));
+    tail += big_endian(bits);
     for (size_t at = 0; at < tail.size(); at += kBlockBytes)
         add_block(digest, std::string_view(tail).substr(at));
     std::string hex;
     for (const uint32_t word : digest)
-        for (int shift = 28; shift >= 0; shift -= 4)
-            hex.push_back("0123456789abcdef"[word >> shift & 15]);
+        hex += to_hex(big_endian(word, 4));
     return hex;
 }
 

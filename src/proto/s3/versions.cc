@@ -44,13 +44,12 @@ std::unexpected<Fault> invalid_tag(std::string why) {
     return fault(400, "InvalidTag", std::move(why));
 }
 
-bool is_tag_letter(char letter) { return wire::is_alphanumeric_or(letter, " +-=._:/@"); }
-
 // Every character beyond ASCII counts as a letter.
 bool is_tag_text(std::string_view text, size_t characters_max) {
     for (size_t count = 0; !text.empty(); ++count) {
         const size_t bytes = character_bytes(text);
-        if (count == characters_max || bytes == 0 || (bytes == 1 && !is_tag_letter(text[0])))
+        if (count == characters_max || bytes == 0 ||
+            (bytes == 1 && !wire::is_alphanumeric_or(text[0], " +-=._:/@")))
             return false;
         text.remove_prefix(bytes);
     }

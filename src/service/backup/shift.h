@@ -37,10 +37,6 @@ struct Recorded {
 // `access` outlives the task. Errors: Unavailable, Closed, Unsupported.
 port::Task<Result<Recorded>> read_progress(node::ClusterAccess& access);
 
-inline bool is_loss(const Error& error) {
-    return error.code == Errc::NotFound || error.code == Errc::Corrupt;
-}
-
 // The calls of one kind that have failed in a row.
 struct CallFailures {
     std::string what;  // the last error, or empty after a success

@@ -15,7 +15,7 @@ constexpr const char* kAboutLastSegments =
 
 // Notes a lost file, and returns any other error.
 Result<> note_problem(const Error& error, std::vector<std::string>& problems) {
-    if (!is_loss(error)) return std::unexpected(error);
+    if (!backup::is_loss(error)) return std::unexpected(error);
     problems.push_back(error.context);
     return {};
 }
@@ -71,7 +71,7 @@ port::Task<Result<std::vector<std::string>>> audit(Reader& reader, const History
             if (unmixed) unmixed = mixture.add(*segment);
             losses.erase(sound = name->number);
             stored_through = std::max(stored_through, segment->stored_through);
-        } else if (!is_loss(segment.error())) {
+        } else if (!backup::is_loss(segment.error())) {
             co_return std::unexpected(segment.error());
         } else if (segment.error().code == Errc::Corrupt) {
             losses[name->number] = segment.error().context;

@@ -60,7 +60,8 @@ private:
         const auto known = is_sound_.find(name);
         if (known != is_sound_.end() && !known->second) co_return std::nullopt;
         auto segment = co_await reader_.segment_of(name);
-        if (!segment && !is_loss(segment.error())) co_return std::unexpected(segment.error());
+        if (!segment && !backup::is_loss(segment.error()))
+            co_return std::unexpected(segment.error());
         is_sound_[name] = segment.has_value();
         if (segment) co_return std::move(*segment);
         if (damage.empty()) damage = segment.error().context;
@@ -194,7 +195,7 @@ port::Task<Result<>> Reader::read_oldest_backup(History& history) {
             co_return Result<>();
         }
         failure = std::unexpected(oldest.error());
-        if (!is_loss(oldest.error())) break;
+        if (!backup::is_loss(oldest.error())) break;
     }
     co_return failure;
 }
@@ -212,7 +213,7 @@ port::Task<Result<std::vector<History>>> Reader::histories() {
     for (auto& [id, history] : by_id) {
         history.timeline.id = id;
         if (const auto known = co_await read_oldest_backup(history); !known) {
-            if (!is_loss(known.error())) co_return std::unexpected(known.error());
+            if (!backup::is_loss(known.error())) co_return std::unexpected(known.error());
             // The timeline stays, without a cluster, so that no restore passes it over in silence.
             loss = Error{Errc::Corrupt, known.error().context};
         }

@@ -18,11 +18,6 @@ namespace asterias::restore {
 // Returns after the given time.
 using Rest = std::function<port::Task<>(Duration)>;
 
-// True if the store has answered, but lacks the file or has a damaged one.
-inline bool is_loss(const Error& error) {
-    return error.code == Errc::NotFound || error.code == Errc::Corrupt;
-}
-
 // The store outlives the reader, and the reader its tasks.
 class Reader {
 public:

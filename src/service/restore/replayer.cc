@@ -74,7 +74,8 @@ public:
                 note_loss("segment " + std::to_string(name.number - 1) + " is missing");
             next = name.number + 1;
             const auto segment = co_await reader_.segment_of(name);
-            if (!segment && !is_loss(segment.error())) co_return std::unexpected(segment.error());
+            if (!segment && !backup::is_loss(segment.error()))
+                co_return std::unexpected(segment.error());
             if (segment)
                 CO_TRY(apply(*segment));
             else if (is_needed)
@@ -271,7 +272,7 @@ struct Shortfall {
 
     // Returns the error again, unless it is the loss of a file.
     Result<> note(const Error& error) {
-        if (!is_loss(error)) return std::unexpected(error);
+        if (!backup::is_loss(error)) return std::unexpected(error);
         if (loss.empty()) loss = error.context;
         return {};
     }
@@ -288,7 +289,7 @@ port::Task<Result<>> find_authority(Reader& reader, const History& history, Repl
     for (auto id = history.backups.rbegin();
          id != history.backups.rend() && !has_it(result.identity); ++id) {
         const auto backup = co_await reader.backup_of({history.timeline.id, *id});
-        if (!backup && !is_loss(backup.error())) co_return std::unexpected(backup.error());
+        if (!backup && !backup::is_loss(backup.error())) co_return std::unexpected(backup.error());
         if (backup && has_it(backup->identity)) result.identity = backup->identity;
     }
     if (!has_it(result.identity))

@@ -176,7 +176,6 @@ port::Task<Result<>> Follower::round() {
 port::Task<Result<>> Follower::choose_moment() {
     const uint64_t after = moment_ ? moment_->number - has_work_left_ : 0;
     auto moments = CO_TRY(co_await source_.moments(after));
-    tally_.shown.heard = access_.now();
     if (moments.empty() || (moment_ && moments.back().number <= moment_->number))
         co_return Result<>();
     if (!moments.back().find(kSystemGroup))

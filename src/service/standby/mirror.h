@@ -30,8 +30,7 @@ struct Following {
     // The moment at which a promotion would happen now, without its `groups` and `wal`. There is
     // none until the first copy is complete.
     std::optional<stream::Moment> moment{};
-    Duration lag{};                  // the age of that moment
-    std::optional<Instant> heard{};  // when the source last answered a request for moments
+    Duration lag{};  // the age of that moment
     uint64_t groups_to_copy = 0;
     uint64_t copied_bytes = 0;  // since follow() began
     std::string trouble{};      // why the last attempt failed, or empty after a success

@@ -2,6 +2,7 @@
 
 #include "proto/http/request.h"
 #include "wire/json/writer.h"
+#include "wire/text.h"
 
 namespace asterias::edge_proxy {
 namespace {
@@ -32,16 +33,6 @@ struct DateParts {
     std::string text;
 };
 
-// RFC 3339, with milliseconds.
-std::string timestamp_of(WallTime time) {
-    constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
-    const DateParts date(time);
-    const std::string month = std::to_string(101 + kMonths.find(date.month()) / 3).substr(1);
-    const std::string millis =
-        std::to_string(kMillisPerSecond + time.millis() % kMillisPerSecond).substr(1);
-    return date.year() + '-' + month + '-' + date.day() + 'T' + date.time() + '.' + millis + 'Z';
-}
-
 }  // namespace
 
 std::string combined_line(const Access& access, WallTime now) {
@@ -70,7 +61,7 @@ std::string json_line(const Access& access, WallTime now, Duration took) {
     const auto add_text = [&line](std::string_view name, std::string_view text) {
         if (!text.empty()) line.add(name, text);
     };
-    add_text("time", timestamp_of(now));
+    add_text("time", wire::iso_time_of(now.millis()));
     add_text("address", access.address);
     add_text("user", access.user);
     add_text("listener", access.listener);
