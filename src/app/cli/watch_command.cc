@@ -13,6 +13,7 @@
 #include "client/keys.h"
 #include "client/reply_map.h"
 #include "wire/errors/kinds.h"
+#include "wire/text.h"
 
 namespace asterias::app {
 namespace {
@@ -27,7 +28,7 @@ constexpr std::chrono::milliseconds kWatchRetry{50};
 
 std::string time_now() {
     const auto ms = std::chrono::system_clock::now().time_since_epoch() / milliseconds(1);
-    return utc_text(ms, "%FT%T.") + std::to_string(1000 + ms % 1000).substr(1) + "Z";
+    return wire::iso_time_of(ms);
 }
 
 class Watch {

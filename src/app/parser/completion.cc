@@ -102,11 +102,8 @@ std::string bash(const cli::Command& root) {
         "    esac\n"
         "    case \"$at\" in\n";
     for (const auto* command : all_of(root)) {
-        std::vector<std::string> words;
-        for (const auto& [word, what] : words_at(*command))
-            words.push_back(word);
-        text += "        " + quoted(at_of(*command)) + ") words=" + quoted(join_text(words, " ")) +
-                " ;;\n";
+        const auto words = join_text(words_at(*command), " ", [](auto& one) { return one.first; });
+        text += "        " + quoted(at_of(*command)) + ") words=" + quoted(words) + " ;;\n";
     }
     text +=
         "    esac\n"

@@ -257,9 +257,7 @@ Result<Catalogue> decode_catalogue(const Bytes& bytes) {
         r.why = reader.bytes().str();
         c.refusals.push_back(std::move(r));
     }
-    if (format != kFirstFormat && reader.ok()) {
-        TRY(read_rest(reader.bytes(), c));
-    }
+    if (format != kFirstFormat && reader.ok()) TRY(read_rest(reader.bytes(), c));
     if (format == kCodecFormat) read_nodes(reader, c);
     if (!reader.ok() || !reader.at_end() || !plausible(c)) return fail(Errc::Corrupt, "catalogue");
     return c;

@@ -104,11 +104,9 @@ std::vector<Write> begin_marks(KeyspaceId keyspace, uint64_t era) {
 bool is_era_notice(const Command& command) { return command.fence.size() == kTokenBytes; }
 
 Command era_notice(uint64_t era) {
-    Command notice;
-    notice.op = Op::Exists;
-    notice.keys = {Bytes::literal("(era)")};
-    notice.fence = Bytes::copy(token_of(era, 0));
-    return notice;
+    return {.op = Op::Exists,
+            .keys = {Bytes::literal("(era)")},
+            .fence = Bytes::copy(token_of(era, 0))};
 }
 
 }  // namespace asterias::kv

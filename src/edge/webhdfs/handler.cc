@@ -425,9 +425,7 @@ port::Task<Answered<std::string>> Login::grant_token(edge_web::Exchange& exchang
         co_return problem(HdfsError::Invalid,
                           "the form needs the user as client_id, and the password as "
                           "refresh_token or client_secret");
-    if (has_users()) {
-        CO_TRY(co_await check(exchange, given));
-    }
+    if (has_users()) CO_TRY(co_await check(exchange, given));
     co_return json::Object()
         .add("access_token", json::to_base64(given.name + ":" + given.password))
         .add("token_type", "Bearer")

@@ -243,8 +243,7 @@ Answer<Admission> Group::join(const Join& request) {
     auto member = TRY(member_of(request));
     const auto before = TRY(former_self(request.sender));
     if (before) count(*before, -1);
-    if (const auto fits = check_fit(member, request.protocol_type); !fits)
-        return refuse(fits.error());
+    TRY(check_fit(member, request.protocol_type));
 
     kv::Run& run = store_.run();
     if (member.id.empty()) member.id = new_member_id(request, run.context);

@@ -102,7 +102,7 @@ bool is_outside(const Group& group, const Sender& sender) {
 
 Answer<Done> check_committer(Store& store, Group& group, const Sender& sender) {
     if (has_epochs(group.record.phase)) return epochs::check_epoch(store, sender);
-    if (const auto member = group.current_member(sender); !member) return refuse(member.error());
+    TRY(group.current_member(sender));
     return Done{};
 }
 

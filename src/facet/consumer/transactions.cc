@@ -159,8 +159,7 @@ Answer<Grant> init_producer(Store& store, const InitProducer& request) {
     if (request.timeout_ms < 1 || (!request.terms && request.timeout_ms > kTransactionMsMax))
         return refuse(Refusal::InvalidTimeout);
     Transaction transaction(store, writer.transactional_id);
-    if (const auto noted = transaction.note_connection(writer.connection); !noted)
-        return refuse(noted.error());
+    TRY(transaction.note_connection(writer.connection));
     const auto grant = transaction.exists ? next_epoch(transaction, writer.producer)
                                           : first_epoch(store, transaction);
     if (!grant) return grant;
@@ -172,8 +171,7 @@ Answer<Grant> init_producer(Store& store, const InitProducer& request) {
 Answer<Numbered> extend_transaction(Store& store, const Extend& request) {
     Transaction transaction(store, request.writer.transactional_id);
     TransactionRecord& record = transaction.record;
-    if (const auto admitted = transaction.admit(request.writer); !admitted)
-        return refuse(admitted.error());
+    TRY(transaction.admit(request.writer));
     if (record.marking) return refuse(Refusal::Unfinished);
     if (!std::ranges::all_of(request.partitions, is_name, &Partition::topic))
         return refuse(Refusal::InvalidRequest);

@@ -26,10 +26,8 @@ kv::Command if_version(std::string_view key, int64_t version) {
 // The reply is an array, or nil if a version has changed. A full disk must not prevent a promotion.
 port::Task<Result<kv::Reply>> run_in_system(node::ClusterAccess& access,
                                             std::vector<kv::Command> commands) {
-    kv::Command all;
-    all.op = kv::Op::Batch;
-    all.number = catalogue::kMayUseReserve;
-    all.batch = std::move(commands);
+    kv::Command all{
+        .op = kv::Op::Batch, .number = catalogue::kMayUseReserve, .batch = std::move(commands)};
     auto outcome = co_await access.ask(kSystemGroup, std::move(all), kSystemTimeout);
     if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
     const kv::Reply& reply = outcome->reply;

@@ -96,9 +96,8 @@ Result<int> import_from_kafka(Job& job, const TransferOptions& options, const Ac
         return report_comparison(job, TRY(compare(job, *source, *reader, target)));
     }
     std::vector<Link> links;
-    while (links.size() < kWritingLinks) {
+    while (links.size() < kWritingLinks)
         links.push_back(TRY_OR_EXIT(Link::open(options, job.caller)));
-    }
     Writer writer(std::move(links), source->cluster_id());
     source->note_rights();
     if (follows) catch_first_stop_signal();

@@ -22,28 +22,18 @@ void append_escaped(std::string& out, std::string_view text, bool is_quoted = tr
     }
 }
 
-// The parts of a date such as "Sun, 06 Nov 1994 08:49:37 GMT".
-struct DateParts {
-    explicit DateParts(WallTime time) : text(http::date_of(time.millis() / kMillisPerSecond)) {}
-    std::string day() const { return text.substr(5, 2); }
-    std::string month() const { return text.substr(8, 3); }
-    std::string year() const { return text.substr(12, 4); }
-    std::string time() const { return text.substr(17, 8); }
-
-    std::string text;
-};
-
 }  // namespace
 
 std::string combined_line(const Access& access, WallTime now) {
-    const DateParts date(now);
+    // A date such as "Sun, 06 Nov 1994 08:49:37 GMT".
+    const std::string date = http::date_of(now.millis() / kMillisPerSecond);
     std::string out;
     out.reserve(128 + access.target.size() + access.referer.size() + access.user_agent.size());
     append_escaped(out, access.address, false);
     out += " - ";
     append_escaped(out, access.user, false);
-    out.append(" [").append(date.day()).append("/").append(date.month()).append("/");
-    out.append(date.year()).append(":").append(date.time()).append(" +0000] \"");
+    out.append(" [").append(date, 5, 2).append("/").append(date, 8, 3).append("/");
+    out.append(date, 12, 4).append(":").append(date, 17, 8).append(" +0000] \"");
     append_escaped(out, access.method);
     for (const std::string* part : {&access.target, &access.protocol})
         if (!part->empty()) append_escaped(out.append(" "), *part);

@@ -209,7 +209,7 @@ bool is_sticky(std::string_view protocol) {
 
 // An error takes back the changes of records by itself, but not those of leases.
 Answer<Pulse> beat(Store& store, Beat request) {
-    if (const auto valid = prepare(request); !valid) return refuse(valid.error());
+    TRY(prepare(request));
     store.take_terms(request.terms);
     auto& writes = store.run().writes;
     const auto writes_before = std::ssize(writes);
@@ -366,7 +366,7 @@ Answer<Consumer*> MixedGroup::current_member(const Sender& sender) {
 }
 
 Answer<Done> MixedGroup::assign(const Assign& request) {
-    if (const auto member = current_member(request.sender); !member) return refuse(member.error());
+    TRY(current_member(request.sender));
     return Done{};
 }
 
