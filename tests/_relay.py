@@ -70,8 +70,10 @@ class LongLink(Server):
     """Forwards each connection to `target`, and delays its bytes by `seconds` in each direction.
     While `is_cut` is set, it accepts connections and passes nothing."""
 
-    def __init__(self, target: Address, seconds: float, host: str = "127.0.0.1") -> None:
-        super().__init__((host, 0))
+    def __init__(
+        self, target: Address, seconds: float, host: str = "127.0.0.1", port: int = 0
+    ) -> None:
+        super().__init__((host, port))
         self.target, self.seconds, self.is_cut = target, seconds, False
         self.passed_bytes = 0
 

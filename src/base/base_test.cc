@@ -75,12 +75,38 @@ TEST(ByteWindow, HoldsWhatPassesInItsDelayWithinItsBounds) {
     ByteWindow window(8000);
     Instant now;
     EXPECT_EQ(window.bytes(), 1000u);
-    window.passed(6000, now += 2 * ByteWindow::kDelay);
+    window.passed(6000, now += 2 * ByteWindow::kDelay, {});
     EXPECT_EQ(window.bytes(), 3000u);
-    window.passed(50'000, now += ByteWindow::kDelay);
+    window.passed(50'000, now += ByteWindow::kDelay, {});
     EXPECT_EQ(window.bytes(), 8000u);
-    window.passed(8000, now += seconds(10));
+    window.passed(8000, now += seconds(10), {});
     EXPECT_EQ(window.bytes(), 1000u);
+}
+
+TEST(ByteWindow, OpensOverALongLinkButNotBehindALongQueue) {
+    const auto settled_bytes = [](Duration shortest) {
+        ByteWindow window(8000);
+        RoundTrip round_trip;
+        round_trip.note(shortest, true);
+        Instant now;
+        for (int round = 0; round < 100; ++round) {
+            round_trip.note(milliseconds(400), false);
+            window.passed(window.bytes(), now += milliseconds(400), round_trip);
+        }
+        return window.bytes();
+    };
+    EXPECT_EQ(settled_bytes(milliseconds(200)), 8000u);
+    EXPECT_EQ(settled_bytes(milliseconds(1)), 1000u);
+}
+
+TEST(RoundTrip, FollowsALongerLinkButNotOneSlowRequest) {
+    RoundTrip round_trip;
+    round_trip.note(milliseconds(1), true);
+    round_trip.note(seconds(3), true);
+    EXPECT_EQ(round_trip.time(), milliseconds(1));
+    for (int i = 0; i < 2 * RoundTrip::kRequestsOfPeriod; ++i)
+        round_trip.note(milliseconds(80), true);
+    EXPECT_EQ(round_trip.time(), milliseconds(80));
 }
 
 TEST(Crc32c, KnownVectors) {  // RFC 3720 B.4

@@ -28,6 +28,7 @@ private:
     struct Piece {
         chunk::ChunkAddress place;
         size_t chunk_bytes = 0, offset = 0, bytes = 0;
+        size_t held_bytes = 0;  // of the reply, which may have the whole chunk
         std::optional<file::FileOutcome<Bytes>> content{};
     };
 
@@ -72,7 +73,6 @@ Download::Stream::Stream(Files& files, const file::Object& object, Range range,
         renewal_.start(kGraceRenewal, [this] { renew(); });
         return;
     }
-    ++files_.held_chunks;
     if (content) content = content->slice(offset_, left_);
     pieces_.emplace_back().content = std::move(content);
 }
@@ -91,7 +91,8 @@ file::FileOutcome<Bytes> Download::Stream::open(const file::Object& object,
 
 Download::Stream::~Stream() {
     files_.figures.downloads.add(-1);
-    files_.held_chunks -= pieces_.size();
+    for (const Piece& piece : pieces_)
+        files_.held_bytes -= piece.held_bytes;
 }
 
 void Download::Stream::read(Done done) {
@@ -116,14 +117,17 @@ void Download::Stream::ask_ahead() {
         offset_ += piece.bytes;
         unasked_ -= piece.bytes;
         const uint64_t number = delivered_ + pieces_.size();
+        const ByteRange range = stored_range(piece);
+        const bool is_part = range.bytes <= chunk::kChunkBytes / 2 && files_.is_upgraded();
+        piece.held_bytes = is_part ? range.bytes : piece.chunk_bytes;
         pieces_.push_back(piece);
-        ++files_.held_chunks;
-        files_.send(
-            chunk::get(piece.place, stored_range(piece)), Files::Manner::Bulk,
-            [self = anchor_.weak(), number](const kv::Reply& reply) {
-                if (self.get()) self.get()->on_chunk(number, reply);
-            },
-            [self = anchor_.weak()] { return self.get() != nullptr; }, application_);
+        files_.held_bytes += piece.held_bytes;
+        files_.send_chunk(chunk::get(piece.place, range),
+                          {piece.held_bytes, application_,
+                           [self = anchor_.weak()] { return self.get() != nullptr; }},
+                          [self = anchor_.weak(), number](const kv::Reply& reply) {
+                              if (self.get()) self.get()->on_chunk(number, reply);
+                          });
     }
 }
 
@@ -167,8 +171,8 @@ void Download::Stream::deliver() {
     if (!done_ || (left_ > 0 && !pieces_.front().content)) return;
     file::FileOutcome<Bytes> outcome = left_ == 0 ? Bytes() : *pieces_.front().content;
     if (outcome && left_ > 0) {
+        files_.held_bytes -= pieces_.front().held_bytes;
         pieces_.pop_front();
-        --files_.held_chunks;
         ++delivered_;
         left_ -= outcome->size();
         files_.figures.read.add(outcome->size());

@@ -7,6 +7,7 @@
 #include "edge/file/limits.def"
 #include "edge/shared/gateway.h"
 #include "edge/topic/topics.h"
+#include "facet/chunk/calls.h"
 #include "facet/queue/api.h"
 #include "facet/queue/request_batch.h"
 #include "facet/rights/check.h"
@@ -15,9 +16,10 @@
 namespace asterias::edge {
 namespace {
 
-constexpr size_t kChunksUnderWayMax = 16;
-// More parallel chunk writes would only delay other commands: a leader commits about one at a time.
-constexpr size_t kChunkWritesMax = 4;
+constexpr size_t kHeldBytesMax = kChunksOfShard * chunk::kChunkBytes;
+constexpr size_t kReadingBytesMax = kHeldBytesMax / 2;
+// A smaller transfer counts as this many bytes, which bounds the number of commands under way.
+constexpr size_t kTransferBytesLeast = size_t{32} * 1024;
 constexpr Duration kPatience = seconds(20);
 constexpr Duration kFirstPause = milliseconds(10), kLongestPause = milliseconds(500);
 constexpr uint64_t kFirstFileStream = uint64_t{3} << 61;  // clients' stream IDs start at 1
@@ -55,13 +57,11 @@ struct Files::Sending {
     kv::Command command;
     Manner manner;
     Replied replied;
-    std::move_only_function<bool()> is_wanted;
-    uint16_t application;
     Instant deadline;
+    Lane* lane = nullptr;  // null unless this is a transfer
+    Transfer transfer{};
     Backoff backoff{kFirstPause, kLongestPause};
     bool is_in_doubt = false;
-
-    bool is_bulk() const { return manner == Manner::Bulk || manner == Manner::BulkWrite; }
 };
 
 Files::Figures::Figures(Registry& registry)
@@ -75,7 +75,8 @@ Files::Figures::Figures(Registry& registry)
       downloads(
           registry.gauge("asterias_file_downloads", "Downloads in progress through this node.")) {}
 
-Files::Files(Context& gateway) : figures(gateway.registry), gateway_(gateway) {}
+Files::Files(Context& gateway)
+    : figures(gateway.registry), gateway_(gateway), write_window_(kHeldBytesMax) {}
 
 Files::~Files() = default;
 
@@ -134,53 +135,41 @@ Pending<TopicPtr> Files::reach(const file::EventTarget& target) {
 }
 
 bool Files::has_room(size_t chunks) const {
-    return chunks == 0 || (chunks < kChunksOfStream && held_chunks < kChunksOfShard);
+    return chunks == 0 || (chunks < kChunksOfStream && held_bytes < kHeldBytesMax);
 }
 
-void Files::send(kv::Command command, Manner manner, Replied replied,
-                 std::move_only_function<bool()> is_wanted, uint16_t application) {
+void Files::send(kv::Command command, Manner manner, Replied replied) {
     if (needs_upgrade(command) && !is_upgraded())
         return shard().post([self = anchor_.weak(), then = std::move(replied)]() mutable {
             if (self.get()) then(kv::Reply::error(kv::kNotReleased));
         });
     const Duration patience =
         manner == Manner::Plain ? gateway_.options.command_timeout : kPatience;
-    auto sending =
-        std::make_unique<Sending>(std::move(command), manner, std::move(replied),
-                                  std::move(is_wanted), application, gateway_.now() + patience);
-    if (!sending->is_bulk()) return attempt(std::move(sending));
-    waiting_[application].push_back(std::move(sending));
-    send_waiting();
+    attempt(std::make_unique<Sending>(std::move(command), manner, std::move(replied),
+                                      gateway_.now() + patience));
 }
 
-// Returns null if no command may be sent. Writes have fewer places than reads, so the turns for
-// those places are counted separately.
-std::unique_ptr<Files::Sending> Files::take_waiting() {
-    const bool may_write = writes_under_way_ < kChunkWritesMax;
-    uint16_t& served_last = served_last_[may_write];
-    auto line = waiting_.upper_bound(served_last);
-    for (size_t left = waiting_.size(); left > 0; --left, ++line) {
-        if (line == waiting_.end()) line = waiting_.begin();
-        const auto first = std::ranges::find_if(line->second, [may_write](const auto& one) {
-            return one->manner != Manner::BulkWrite || may_write;
-        });
-        if (first == line->second.end()) continue;
-        auto next = std::move(*first);
-        served_last = line->first;
-        line->second.erase(first);
-        if (line->second.empty()) waiting_.erase(line);
-        return next;
-    }
-    return nullptr;
+void Files::send_chunk(kv::Command command, Transfer transfer, Replied replied) {
+    Lane& lane = command.is_write() ? writes_ : reads_;
+    transfer.bytes = std::max(transfer.bytes, kTransferBytesLeast);
+    auto& line = lane.waiting[transfer.application];
+    line.push_back(std::make_unique<Sending>(std::move(command), Manner::Patient,
+                                             std::move(replied), gateway_.now() + kPatience, &lane,
+                                             std::move(transfer)));
+    send_waiting(lane);
 }
 
-void Files::send_waiting() {
-    while (bulk_under_way_ < kChunksUnderWayMax) {
-        auto next = take_waiting();
-        if (!next) return;
-        if (next->is_wanted && !next->is_wanted()) continue;
-        ++bulk_under_way_;
-        if (next->manner == Manner::BulkWrite) ++writes_under_way_;
+void Files::send_waiting(Lane& lane) {
+    const size_t bytes_max = &lane == &writes_ ? write_window_.bytes() : kReadingBytesMax;
+    while (!lane.waiting.empty() && lane.bytes_under_way < bytes_max) {
+        auto line = lane.waiting.upper_bound(lane.served_last);
+        if (line == lane.waiting.end()) line = lane.waiting.begin();
+        lane.served_last = line->first;
+        auto next = std::move(line->second.front());
+        line->second.pop_front();
+        if (line->second.empty()) lane.waiting.erase(line);
+        if (!next->transfer.is_wanted()) continue;
+        lane.bytes_under_way += next->transfer.bytes;
         attempt(std::move(next));
     }
 }
@@ -194,10 +183,13 @@ void Files::attempt(std::unique_ptr<Sending> sending) {
                              {},
                              gateway.options.command_timeout,
                              execute::StreamId(kFirstFileStream + ++streams_)};
-    auto done = [self = anchor_.weak(), own = std::move(sending),
-                 bytes](execute::Outcome outcome) mutable {
+    auto done = [self = anchor_.weak(), own = std::move(sending), bytes,
+                 began = gateway.now()](execute::Outcome outcome) mutable {
         if (!self.get()) return;
         self.get()->gateway_.self.command_budget.release(bytes);
+        // The calls on objects wait behind no chunks, so they show the distance to the other nodes.
+        if (own->command.facet == kv::Facet::Files && outcome.reply.kind == kv::Reply::Kind::Bulk)
+            self.get()->round_trip_.note(self.get()->gateway_.now() - began, true);
         self.get()->on_reply(std::move(own), std::move(outcome.reply));
     };
     // Events go to the group of their queue.
@@ -209,8 +201,11 @@ void Files::attempt(std::unique_ptr<Sending> sending) {
 
 void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {
     using enum file::Refusal;
-    if (sending->is_bulk()) --bulk_under_way_;
-    if (sending->manner == Manner::BulkWrite) --writes_under_way_;
+    Lane* const lane = sending->lane;
+    if (lane) lane->bytes_under_way -= sending->transfer.bytes;
+    if (lane == &writes_ && reply.kind == kv::Reply::Kind::Ok)
+        write_window_.passed(sending->transfer.bytes, gateway_.now(), round_trip_);
+    if (lane) send_waiting(*lane);
     const bool is_error = reply.kind == kv::Reply::Kind::Error;
     const bool is_refusal =
         reply.kind == kv::Reply::Kind::Integer && sending->command.facet == kv::Facet::Files;
@@ -220,19 +215,19 @@ void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {
     const Duration pause = sending->backoff.next();
     if (may_repeat && gateway_.now() + pause < sending->deadline) {
         sending->is_in_doubt |= why == Unknown;
-        shard().timers().after(pause, [self = anchor_.weak(), own = std::move(sending)]() mutable {
-            if (!self.get()) return;
-            if (!own->is_bulk()) return self.get()->attempt(std::move(own));
-            auto& line = self.get()->waiting_[own->application];
-            line.push_front(std::move(own));
-            self.get()->send_waiting();
-        });
-        return send_waiting();
+        shard().timers().after(pause,
+                               [self = anchor_.weak(), lane, own = std::move(sending)]() mutable {
+                                   if (!self.get()) return;
+                                   if (!lane) return self.get()->attempt(std::move(own));
+                                   auto& line = lane->waiting[own->transfer.application];
+                                   line.push_front(std::move(own));
+                                   self.get()->send_waiting(*lane);
+                               });
+        return;
     }
     // An attempt with an unknown outcome may have created an object that was since deleted.
     if (sending->is_in_doubt && (is_error || is_refusal))
         reply = error_of(file::failure_of(Unknown).text);
-    send_waiting();
     sending->replied(reply);
 }
 

@@ -10,13 +10,13 @@
 // Threading: one shard. Uploads and downloads are destroyed before this object.
 #pragma once
 
-#include <array>
 #include <coroutine>
 #include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 
+#include "base/byte_window.h"
 #include "edge/file/settings.h"
 #include "edge/shared/context.h"
 #include "edge/shared/lifetime.h"
@@ -110,18 +110,21 @@ public:
     // Only Upload, Download and the collector use the members below.
 
     enum class Manner : uint8_t {
-        Plain,      // retried until command-timeout, but never after an unknown outcome
-        Patient,    // retried for longer, and also after an unknown outcome
-        Bulk,       // like Patient, but waits while many chunks are in flight
-        BulkWrite,  // like Bulk, but with a smaller limit of its own
+        Plain,    // retried until command-timeout, but never after an unknown outcome
+        Patient,  // retried for longer, and also after an unknown outcome
     };
     static kv::Command with_premise(kv::Command command, const file::Premise& premise);
     using Replied = std::move_only_function<void(const kv::Reply&)>;
-    // After an attempt with an unknown outcome, a failure is reported as unknown too. A Bulk
-    // command is dropped without a reply if `is_wanted` returns false before it is sent. The Bulk
-    // commands of each `application` (User::application) take turns with those of the others.
-    void send(kv::Command command, Manner manner, Replied replied,
-              std::move_only_function<bool()> is_wanted = nullptr, uint16_t application = 0);
+    // After an attempt with an unknown outcome, a failure is reported as unknown too.
+    void send(kv::Command command, Manner manner, Replied replied);
+    struct Transfer {
+        size_t bytes = 0;          // that the command writes or reads
+        uint16_t application = 0;  // User::application; the applications take turns
+        // If this returns false before the command is sent, it is dropped without a reply.
+        std::move_only_function<bool()> is_wanted;
+    };
+    // Writes or reads a chunk with Manner::Patient, but waits while many bytes are under way.
+    void send_chunk(kv::Command command, Transfer transfer, Replied replied);
     port::Shard& shard() const { return gateway_.shard; }
     size_t group_count() const { return gateway_.bulk_group_count(kv::Facet::Chunks); }
     // Returns true if a stream that holds `chunks` chunks may take one more.
@@ -133,21 +136,26 @@ public:
         Gauge &uploads, &downloads;
     };
     Figures figures;
-    size_t held_chunks = 0;                       // the total of all streams of this shard
-    std::map<uint16_t, size_t> uploading_chunks;  // by application; no entry is erased
+    size_t held_bytes = 0;                       // the total of all streams of this shard
+    std::map<uint16_t, size_t> uploading_bytes;  // by application; no entry is erased
 
 private:
     struct Sending;
+    // The transfers of one direction.
+    struct Lane {
+        std::map<uint16_t, std::deque<std::unique_ptr<Sending>>> waiting;  // by application
+        uint16_t served_last = 0;
+        size_t bytes_under_way = 0;
+    };
     void read_settings(const std::string& bucket, Pending<BucketSettings>::Done done);
     void attempt(std::unique_ptr<Sending> sending);
     void on_reply(std::unique_ptr<Sending> sending, kv::Reply reply);
-    std::unique_ptr<Sending> take_waiting();
-    void send_waiting();
+    void send_waiting(Lane& lane);
 
     Context& gateway_;
-    std::map<uint16_t, std::deque<std::unique_ptr<Sending>>> waiting_;  // by application
-    std::array<uint16_t, 2> served_last_{};  // by whether a write could be sent
-    size_t bulk_under_way_ = 0, writes_under_way_ = 0;
+    Lane reads_, writes_;
+    ByteWindow write_window_;
+    RoundTrip round_trip_;
     uint64_t streams_ = 0;
     Anchor<Files> anchor_{*this};
 };

@@ -92,13 +92,42 @@ TEST_F(FileStreams, SlowGroupsHoldUpTheWritersAndBoundWhatIsUnderWay) {
     for (int i = 0; i < 6; ++i)
         EXPECT_FALSE(wait(uploads.emplace_back(*files, DataKey()).write(large), seconds(1)));
     EXPECT_EQ(groups.held.size(), 4u);
-    EXPECT_EQ(files->held_chunks, 4 * 8 + 2u);
+    EXPECT_EQ(files->held_bytes, (4 * 8 + 2) * kChunkBytes);
     uploads.clear();
     for (execute::Completion& done : std::exchange(groups.held, {}))
         done({kv::Reply::ok(), {}});
     world.run_for(seconds(1));
     EXPECT_TRUE(groups.held.empty()) << "the chunks of abandoned uploads are not sent";
     EXPECT_EQ(groups.totals().garbage, 6u);
+}
+
+TEST_F(FileStreams, SmallObjectsShareARoundTrip) {
+    const std::string content = pattern(20'000);
+    put(content).value();
+    groups.holds_chunks = true;
+    std::deque<Upload> uploads;
+    std::deque<Download> downloads;
+    for (int i = 0; i < 64; ++i) {
+        ended(uploads.emplace_back(*files, DataKey()).write(Bytes::copy(content))).value();
+        wait(uploads.back().finish(file::Commit{path}), milliseconds(10));
+        wait(downloads.emplace_back(*files, object(), Download::Range()).read(), milliseconds(10));
+    }
+    EXPECT_EQ(groups.held.size(), 2 * 64u);
+    EXPECT_TRUE(files->has_room(1)) << "a large transfer beside them keeps its chunks";
+}
+
+TEST_F(FileStreams, TheWindowOfWritesGrowsWhileTheGroupsKeepUp) {
+    groups.holds_chunks = true;
+    Upload upload(*files, DataKey());
+    wait(upload.write(Bytes::copy(std::string(64 * kChunkBytes, 'x'))), milliseconds(10));
+    for (int round = 0; round < 8; ++round) {
+        host->shard().post([this] {
+            for (execute::Completion& done : std::exchange(groups.held, {}))
+                done({kv::Reply::ok(), {}});
+        });
+        world.run_for(milliseconds(30));
+    }
+    EXPECT_EQ(groups.held.size(), 8u);
 }
 
 TEST_F(FileStreams, ApplicationsTakeTurnsHoweverManyUploadsTheyHave) {
@@ -117,7 +146,7 @@ TEST_F(FileStreams, ApplicationsTakeTurnsHoweverManyUploadsTheyHave) {
     release();
     flood.clear();
     release();
-    EXPECT_EQ(files->held_chunks, 0u) << "its chunk was among the next four";
+    EXPECT_EQ(files->held_bytes, 0u) << "its chunk was among the next four";
 }
 
 TEST_F(FileStreams, SlowClientsRenewTheirLeases) {

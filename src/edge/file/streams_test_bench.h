@@ -38,7 +38,7 @@ struct FileStreams : testing::Test {
                                              Log(world.log(node), "t")));
         groups.ask(file::MakeBucket{"b"}).value();
     }
-    void TearDown() override { EXPECT_EQ(files->held_chunks, 0u); }
+    void TearDown() override { EXPECT_EQ(files->held_bytes, 0u); }
 
     // Runs the operation and returns its outcome, or nothing if it does not end within `time`.
     template <typename T>

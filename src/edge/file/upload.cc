@@ -9,8 +9,8 @@ namespace {
 
 constexpr Duration kBlobRenewal = milliseconds(file::kBlobLeaseMs / 6);
 
-// The uploads of an application may always hold so many, or it would miss its turns.
-constexpr size_t kChunksOfApplication = 4;
+// The uploads of an application may always hold so much, or it would miss its turns.
+constexpr size_t kBytesOfApplication = 4 * chunk::kChunkBytes;
 
 // Before the commit no object exists, so an unknown outcome is reported as Unavailable.
 file::Failure failure_before_commit(const kv::Reply& reply) {
@@ -54,6 +54,11 @@ private:
     void open();
     void renew();
     void send_chunk();
+    void release(size_t bytes) {
+        held_bytes_ -= bytes;
+        files_.held_bytes -= bytes;
+        of_application_ -= bytes;
+    }
     void fail(const kv::Reply& reply) {
         if (!failure_) failure_ = failure_before_commit(reply);
     }
@@ -61,14 +66,14 @@ private:
     Files& files_;
     const DataKey key_;
     const uint16_t application_;
-    size_t& of_application_ = files_.uploading_chunks[application_];
+    size_t& of_application_ = files_.uploading_bytes[application_];
     Bytes piece_;  // the rest of the last piece, for which the buffer has no room
     BytesBuilder buffer_;
     Goal goal_ = Goal::Room;
     Done done_;
     uint64_t bytes_ = 0, blob_ = 0, next_index_ = 0;
-    size_t groups_ = 0;  // of the blob
-    size_t under_way_ = 0;
+    size_t groups_ = 0;                      // of the blob
+    size_t under_way_ = 0, held_bytes_ = 0;  // chunks, and their bytes
     bool is_opening_ = false, is_committed_ = false;
     std::optional<file::Failure> failure_;
     Timer renewal_{files_.shard()};
@@ -77,8 +82,7 @@ private:
 
 Upload::Stream::~Stream() {
     files_.figures.uploads.add(-1);
-    files_.held_chunks -= under_way_;
-    of_application_ -= under_way_;
+    release(held_bytes_);
     if (blob_ != 0 && !is_committed_)
         files_.send(file::command_of(file::AbandonBlob{blob_}), Files::Manner::Patient,
                     [](const kv::Reply&) {});
@@ -123,7 +127,7 @@ void Upload::Stream::advance() {
         fill_buffer();
         if (!has_chunk()) break;
         if (blob_ == 0) return open();
-        if (!files_.has_room(under_way_) && of_application_ >= kChunksOfApplication) return;
+        if (!files_.has_room(under_way_) && of_application_ >= kBytesOfApplication) return;
         send_chunk();
     }
     const bool awaits_chunks = goal_ != Goal::Room && !MUTANT(edge_file_committed_before_chunks);
@@ -169,23 +173,24 @@ void Upload::Stream::renew() {
 
 void Upload::Stream::send_chunk() {
     const chunk::ChunkAddress place{blob_, next_index_++, groups_};
+    const size_t bytes = buffer_.size();
     BytesBuilder content = std::exchange(buffer_, BytesBuilder());
     if (key_) content = key_.encrypt({blob_, place.index * chunk::kChunkBytes}, content.view());
     ++under_way_;
-    ++files_.held_chunks;
-    ++of_application_;
-    files_.send(
-        chunk::put(place, chunk::seal(place, std::move(content))), Files::Manner::BulkWrite,
-        [self = anchor_.weak()](const kv::Reply& reply) {
+    held_bytes_ += bytes;
+    files_.held_bytes += bytes;
+    of_application_ += bytes;
+    files_.send_chunk(
+        chunk::put(place, chunk::seal(place, std::move(content))),
+        {bytes, application_, [self = anchor_.weak()] { return self.get() != nullptr; }},
+        [self = anchor_.weak(), bytes](const kv::Reply& reply) {
             Stream* stream = self.get();
             if (!stream) return;
             --stream->under_way_;
-            --stream->files_.held_chunks;
-            --stream->of_application_;
+            stream->release(bytes);
             if (reply.kind != kv::Reply::Kind::Ok) stream->fail(reply);
             stream->advance();
-        },
-        [self = anchor_.weak()] { return self.get() != nullptr; }, application_);
+        });
 }
 
 // Only a commit with a blob is retried, because the store detects a duplicate by its blob.

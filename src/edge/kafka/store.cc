@@ -54,12 +54,15 @@ Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::Stre
         gateway.reply_budget.asked();
         gateway.strategy.execute(
             {std::move(commands[i]), {}, timeout.value_or(gateway.options.command_timeout), stream},
-            [owner = gateway.anchor.weak(), self = anchor_.weak(), bytes,
-             i](execute::Outcome outcome) {
+            [owner = gateway.anchor.weak(), self = anchor_.weak(), bytes, i,
+             is_alone = i == 0 && store.sent_.size() == 1](execute::Outcome outcome) {
                 if (!owner.get()) return;
                 owner.get()->command_budget.release(bytes);
                 owner.get()->reply_budget.answered(outcome.reply.content_bytes());
                 if (!self.get() || self.get()->owed_ == 0) return;
+                if (outcome.reply.kind != kv::Reply::Kind::Error && outcome.evidence.leader)
+                    self.get()->store_.round_trip_.note(owner.get()->now() - self.get()->began_,
+                                                        is_alone);
                 self.get()->replies_[i] = std::move(outcome.reply);
                 if (--self.get()->owed_ == 0) self.get()->done_.notify();
             });

@@ -6,6 +6,7 @@
 #include <memory>
 #include <set>
 
+#include "base/byte_window.h"
 #include "edge/shared/context.h"
 #include "port/sync.h"
 #include "proto/kafka/errors.h"
@@ -39,6 +40,7 @@ public:
     explicit Store(edge::Gateway& gateway) : gateway_(gateway) {}
 
     edge::Gateway& gateway() const { return gateway_; }
+    const RoundTrip& round_trip() const { return round_trip_; }
     // Commands with the same stream and group take effect in order.
     execute::StreamId new_stream();
     // Without a timeout, the setting `command-timeout` applies.
@@ -62,6 +64,7 @@ public:
 private:
     edge::Gateway& gateway_;
     std::set<std::pair<uint64_t, Sent*>> sent_;
+    RoundTrip round_trip_;
     uint64_t last_number_ = 0;
     bool has_stopped_ = false;
 };

@@ -29,9 +29,9 @@ class Intake {
 public:
     static constexpr Duration kStuckAfter = milliseconds(500);
 
-    // `shard` outlives this object.
-    Intake(port::Shard& shard, size_t bytes_max)
-        : shard_(shard), window_(bytes_max), stuck_(shard) {}
+    // `shard` and `round_trip` outlive this object.
+    Intake(port::Shard& shard, size_t bytes_max, const RoundTrip& round_trip)
+        : shard_(shard), round_trip_(round_trip), window_(bytes_max), stuck_(shard) {}
 
     // The place of one request. It must outlive the task of wait().
     class Ticket {
@@ -42,7 +42,7 @@ public:
         ~Ticket() {
             if (epoch_ == intake_.epoch_) {
                 intake_.bytes_ -= bytes_;
-                intake_.window_.passed(bytes_, intake_.shard_.clock().now());
+                intake_.window_.passed(bytes_, intake_.shard_.clock().now(), intake_.round_trip_);
                 intake_.stuck_.cancel();
             } else if (epoch_ == 0) {
                 std::erase(intake_.waiting_, this);
@@ -81,6 +81,7 @@ private:
     }
 
     port::Shard& shard_;
+    const RoundTrip& round_trip_;
     ByteWindow window_;
     edge::Timer stuck_;
     uint64_t epoch_ = 1;

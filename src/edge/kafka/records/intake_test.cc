@@ -8,6 +8,8 @@
 namespace asterias::edge_kafka::intake_test {
 namespace {
 
+constexpr RoundTrip kNear;
+
 port::Task<> enter(Intake::Ticket& ticket, std::string& admitted, char name) {
     co_await ticket.wait();
     admitted += name;
@@ -15,7 +17,7 @@ port::Task<> enter(Intake::Ticket& ticket, std::string& admitted, char name) {
 
 TEST(Intake, AdmitsRequestsInTurnWhileItsWindowHasRoom) {
     sim::TinyShard shard(1);
-    Intake intake(shard, 800);  // its window has 100 bytes at first
+    Intake intake(shard, 800, kNear);  // its window has 100 bytes at first
     std::list<Intake::Ticket> tickets;
     std::string admitted;
     port::Scope scope(shard);
@@ -33,7 +35,7 @@ TEST(Intake, AdmitsRequestsInTurnWhileItsWindowHasRoom) {
 
 TEST(Intake, RequestsThatNeverEndDelayTheOthersOnlyBriefly) {
     sim::TinyShard shard(1);
-    Intake intake(shard, 800);
+    Intake intake(shard, 800, kNear);
     std::list<Intake::Ticket> tickets;
     std::string admitted;
     port::Scope scope(shard);

@@ -100,8 +100,8 @@ port::Task<> enter(KafkaParts& parts, const std::vector<Share>& shares,
     for (const Share& share : shares)
         bytes_by_group[share.group] += share.bytes;
     for (const auto& [group, bytes] : bytes_by_group) {
-        const auto intake =
-            parts.intakes.try_emplace(group, parts.gateway.shard, kAppendingBytesMax);
+        const auto intake = parts.intakes.try_emplace(group, parts.gateway.shard,
+                                                      kAppendingBytesMax, parts.store.round_trip());
         co_await tickets.emplace_back(intake.first->second, bytes).wait();
     }
 }

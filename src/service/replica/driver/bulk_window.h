@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <deque>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "base/byte_window.h"
@@ -120,8 +121,10 @@ public:
         Share& share = shares_.try_emplace(group, Share{0, now}).first->second;
         const size_t before = std::exchange(share.bytes, bytes), kept = std::min(before, bytes);
         if (bytes < before) {
-            window_.passed(before - bytes, now);
-            share.advanced = now;
+            note_committed(share, before - bytes, now);
+        } else if (bytes > before && !share.timed) {
+            share.timed = {bytes, now,
+                           before == 0 && shares_.size() == 1 && bytes <= window_.bytes_least()};
         }
         if (bytes == 0) shares_.erase(group);
         limit_.note(bytes - kept, before - kept, advancing_bytes(now), now);
@@ -156,10 +159,25 @@ public:
     }
 
 private:
+    // A proposal whose commit measures the round trip.
+    struct Timed {
+        size_t bytes_left;  // with those of the proposals before it
+        Instant began;
+        bool is_alone;
+    };
     struct Share {
         size_t bytes;
         Instant advanced;
+        std::optional<Timed> timed{};
     };
+    void note_committed(Share& share, size_t bytes, Instant now) {
+        if (share.timed && share.timed->bytes_left > bytes)
+            share.timed->bytes_left -= bytes;
+        else if (const auto ended = std::exchange(share.timed, std::nullopt))
+            round_trip_.note(now - ended->began, ended->is_alone);
+        window_.passed(bytes, now, round_trip_);
+        share.advanced = now;
+    }
     size_t advancing_bytes(Instant now) const {
         size_t bytes = 0;
         for (const auto& [group, share] : shares_)
@@ -168,6 +186,7 @@ private:
     }
 
     ByteWindow window_;
+    RoundTrip round_trip_;
     FloodLimit limit_;
     std::map<GroupId, Share> shares_;
     std::deque<GroupId> waiting_;

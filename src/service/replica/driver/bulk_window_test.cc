@@ -36,6 +36,18 @@ TEST(BulkWindow, AGroupThatCommitsNothingHoldsUpOnlyItself) {
     EXPECT_FALSE(window.admits(kSecond, kWindow, later)) << "the first group advances again";
 }
 
+TEST(BulkWindow, OpensFullyIfTheFollowersAreDistant) {
+    BulkWindow window(8 * kWindow);
+    Instant now = kStart;
+    size_t proposed = 0;
+    for (int round = 0; round < 20; ++round) {
+        for (proposed = 0; window.admits(kFirst, kWindow, now);)
+            window.note(kFirst, proposed += kWindow, now);
+        window.note(kFirst, 0, now += milliseconds(200));
+    }
+    EXPECT_EQ(proposed, 8 * kWindow);
+}
+
 TEST(BulkWindow, AGroupWithSmallCommandsDoesNotWait) {
     BulkWindow window(8 * kWindow);
     window.note(kFirst, kWindow, kStart);
