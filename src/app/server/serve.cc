@@ -137,6 +137,7 @@ public:
             rocks.compacts = !options_.salvage;
             rocks.on_damage = [this](const Error& error) { end_damaged(error); };
             rocks.gate = &runtime_.disk_gate();
+            engine::fit_threads(rocks, static_cast<uint32_t>(runtime_.shard_count()));
             if (wanted != node::EngineWanted::Main) {
                 rocks = engine::for_bulk(std::move(rocks));
                 rocks.packs = {.stream_of = pack_stream_of,
@@ -481,6 +482,7 @@ static int serve_once(const ConfigOptions& given) {
     Log log(*sink, "serve");
     runtime::RuntimeOptions runtime_options;
     runtime_options.shards = options.shards;
+    runtime_options.blocking_threads = options.shards;
     const ConnectionLimits limits = connection_limits(options);
     runtime_options.max_connections = limits.all;
     runtime_options.tls_handshake_timeout = options.tls_handshake_timeout;

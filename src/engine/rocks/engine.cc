@@ -176,6 +176,7 @@ public:
           base_(db_->GetLatestSequenceNumber()),
           staging_limits_{our_options.staged_file_bytes, reserve_of(our_options)},
           readers_(our_options.read_threads),
+          writers_(our_options.write_threads),
           flusher_(1),
           install_flusher_(1),
           installer_(1),
@@ -184,6 +185,10 @@ public:
                       staging_limits_.reserve_bytes, reclaim_pause, our_options.is_bulk}) {
         health_->raise_flushed(base_);
         health_->backlog.set_limits(options_);
+        // The reserve has room for only one compaction. Several could all give up, again and again.
+        health_->compactions->limit([this](int running) {
+            return disk_.has_room_beside_flushes(staging_limits_.reserve_bytes * (running + 1));
+        });
         volatile_write_.disableWAL = true;
         volatile_write_.no_slowdown = true;
         from_memory_.read_tier = rocksdb::kBlockCacheTier;
@@ -194,7 +199,7 @@ public:
 
     Result<EngineSeq> write(const EngineBatch& batch) override;
     std::unique_ptr<port::PendingWrite> begin_write(EngineBatch batch) override {
-        return write_on(writer_, std::move(batch), std::bind_front(&RocksEngine::write, this));
+        return write_on(writers_, std::move(batch), std::bind_front(&RocksEngine::write, this));
     }
     EngineSeq durable() const override {
         return EngineSeq(health_->flushed.load(std::memory_order_acquire) - base_);
@@ -300,7 +305,7 @@ private:
     std::atomic<std::chrono::steady_clock::time_point> next_compaction_{};  // of compact_soon()
     ReadCounts counts_;
     Workers readers_;
-    Workers writer_{1};
+    Workers writers_;
     Workers flusher_;
     Workers install_flusher_;                 // never behind a flush that waits for compactions
     Workers installer_;                       // one thread: installs come one after another
@@ -311,6 +316,7 @@ private:
 
 RocksEngine::~RocksEngine() {
     closing_ = true;
+    health_->compactions->limit(nullptr);  // a database that closes reports no compaction's end
     // Closing RocksDB alone would abandon a flush in flight: it flushes the active memtable only.
     if (!refusal())
         if (auto flushed = flush_unless_full(); !flushed)

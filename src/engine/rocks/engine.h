@@ -44,6 +44,7 @@ struct RocksOptions {
     std::optional<uint64_t> reserve_bytes{};
     uint64_t staged_file_bytes = 64 * 1024 * 1024;  // in memory, for each Staging
     uint32_t background_jobs = 2;                   // flushes and compactions at a time
+    uint32_t write_threads = 1;                     // of begin_write(), at most
     // Without compactions a damaged table hurts nobody but who reads it; but tables become more and
     // more, and reads slower.
     bool compacts = true;
@@ -56,6 +57,9 @@ struct RocksOptions {
     // the process, or must not call the engine.
     std::function<void(const Error&)> on_damage{};
 };
+
+// Sets the numbers of threads for a node with so many shards.
+void fit_threads(RocksOptions& options, uint32_t shards);
 
 // The options of a second engine beside one with `options`. It is for large values whose keys
 // ascend in a few places, and that are read about once.

@@ -119,6 +119,14 @@ std::shared_ptr<rocksdb::Cache> make_cache(uint64_t bytes) {
     return rocksdb::NewLRUCache(bytes, std::clamp(parts_log2, 0, kPartsMostLog2));
 }
 
+void fit_threads(RocksOptions& options, uint32_t shards) {
+    // RocksDB's writers share one memtable, and its compactions share one disk.
+    constexpr uint32_t kThreadsMax = 16;
+    options.write_threads = std::clamp(shards / 2, 1U, kThreadsMax);
+    options.background_jobs = std::clamp(shards / 2, 2U, kThreadsMax);
+    options.read_threads = std::max(options.read_threads, 2 * shards);
+}
+
 RocksOptions for_bulk(RocksOptions options) {
     constexpr uint64_t kCacheBytesMax = uint64_t{64} * 1024 * 1024;
     options.is_bulk = true;

@@ -109,6 +109,9 @@ public:
     // `patience`; open() follows in either case.
     bool close(Duration patience);
     void open();
+    // From now on, a compaction begins beside `running` others only if this function is null or
+    // returns true.
+    void limit(std::function<bool(int running)> has_room_beside);
 
     void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override;
     void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override;
@@ -116,6 +119,7 @@ public:
 private:
     std::mutex mutex_;
     std::condition_variable changed_;
+    std::function<bool(int running)> has_room_beside_;
     bool is_closed_ = false;
     int running_ = 0;
 };

@@ -1,6 +1,8 @@
 // Space on the disk: what deletions give back, and what compactions leave alone.
 #include <filesystem>
 #include <fstream>
+#include <semaphore>
+#include <thread>
 
 #include <gtest/gtest.h>
 
@@ -36,6 +38,25 @@ TEST(EmptiedSpans, a_key_that_is_written_later_leaves_its_span) {
     EXPECT_FALSE(spans.empty()) << "it was deleted again";
     spans.forget({"b", "f", 7, 7});
     EXPECT_TRUE(spans.empty());
+}
+
+TEST(CompactionGate, without_room_a_compaction_waits_for_the_one_that_runs) {
+    CompactionGate gate;
+    std::counting_semaphore<> refused(0);
+    gate.limit([&](int) {
+        refused.release();
+        return false;
+    });
+    const rocksdb::CompactionJobInfo job{};
+    gate.OnCompactionBegin(nullptr, job);
+    std::atomic<bool> has_ended = false;
+    const std::jthread second([&] {
+        gate.OnCompactionBegin(nullptr, job);
+        EXPECT_TRUE(has_ended);
+    });
+    refused.acquire();
+    has_ended = true;
+    gate.OnCompactionCompleted(nullptr, job);
 }
 
 TEST(EmptiedSpans, the_order_within_a_batch_decides) {

@@ -188,10 +188,18 @@ void CompactionGate::open() {
     changed_.notify_all();
 }
 
+void CompactionGate::limit(std::function<bool(int running)> has_room_beside) {
+    const std::lock_guard lock(mutex_);
+    has_room_beside_ = std::move(has_room_beside);
+    changed_.notify_all();
+}
+
 // RocksDB calls both without its own mutex, also for a table that only changes its level.
 void CompactionGate::OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) {
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return !is_closed_; });
+    changed_.wait(lock, [this] {
+        return !is_closed_ && (running_ == 0 || !has_room_beside_ || has_room_beside_(running_));
+    });
     ++running_;
 }
 

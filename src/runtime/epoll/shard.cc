@@ -17,6 +17,7 @@ Common::Common(RuntimeOptions o, Registry& r, Log l)
     : options(o),
       registry(r),
       log(l),
+      gate(o.shards),
       blocking("ast-blocking", o.blocking_threads),
       resolving("ast-resolving", 4),
       listens(std::make_unique<ListenTable>()) {}

@@ -32,6 +32,13 @@ size_t PieceSize::bytes(bool is_urgent) const {
     return std::clamp(static_cast<size_t>(bytes_per_second_ * seconds_in(goal)), kLeast, kMost);
 }
 
+// The rate is that of one writer. It falls once the writers saturate the device, and the depth
+// falls with it.
+size_t PieceSize::depth(bool is_urgent) const {
+    const double bytes = bytes_per_second_ * seconds_in(is_urgent ? kShortGoal : kLongGoal);
+    return std::max<size_t>(static_cast<size_t>(bytes) / kLeast, 1);
+}
+
 void PieceSize::record(size_t bytes, Duration took) {
     took = std::max<Duration>(took, microseconds(10));
     // A piece of the least size shows the latency of the device. A larger one only bounds it.
@@ -42,25 +49,38 @@ void PieceSize::record(size_t bytes, Duration took) {
     bytes_per_second_ = 1 / (0.875 / bytes_per_second_ + 0.125 * cost);
 }
 
+bool Gate::is_urgent() const {
+    return monotonic_now() - small_sync_at_.load(std::memory_order_relaxed) < kUrgentTime;
+}
+
 size_t Gate::piece_bytes() const {
-    const Instant last = small_sync_at_.load(std::memory_order_relaxed);
     const std::lock_guard lock(mutex_);
-    return size_.bytes(monotonic_now() - last < kUrgentTime);
+    return size_.bytes(is_urgent());
 }
 
 void Gate::pass(size_t bytes, const std::function<void()>& write) {
     prefer_throughput();
     std::unique_lock lock(mutex_);
-    const uint64_t ticket = next_ticket_++;
-    turn_ended_.wait(lock, [&] { return served_ticket_ == ticket; });
+    const auto has_room = [this] {
+        return passing_ < std::min(size_.depth(is_urgent()), depth_max_);
+    };
+    const auto wake_next = [&] {
+        if (!waiting_.empty() && has_room()) waiting_.front()->notify_one();
+    };
+    std::condition_variable turn;
+    waiting_.push_back(&turn);
+    turn.wait(lock, [&] { return waiting_.front() == &turn && has_room(); });
+    waiting_.pop_front();
+    ++passing_;
+    wake_next();
     lock.unlock();
     const Instant began = monotonic_now();
     write();
     const Duration took = monotonic_now() - began;
     lock.lock();
     if (bytes >= PieceSize::kLeast / 2) size_.record(bytes, took);
-    ++served_ticket_;
-    turn_ended_.notify_all();
+    --passing_;
+    wake_next();
 }
 
 // The steps take no turns, because freeing must keep up with all writers together.

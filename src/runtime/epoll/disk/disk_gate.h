@@ -1,5 +1,6 @@
 // runtime/epoll/disk/disk_gate.h: the port::DiskGate of a node.
-// 1. Writers pass one at a time, in the order of their arrival.
+// 1. Writers pass in the order of their arrival. Several pass at a time if the device is quick
+//    enough that the piece of each still meets the goal.
 // 2. A piece is as large as the device takes within a goal for the latency. The time of a piece
 //    includes the queue before it, so the pieces shrink if other programs use the disk, too.
 // 3. The goal is short while clients wait for small syncs. Otherwise it only keeps turns fair.
@@ -8,7 +9,7 @@
 
 #include <atomic>
 #include <condition_variable>
-#include <cstdint>
+#include <deque>
 #include <mutex>
 
 #include "base/time.h"
@@ -23,6 +24,8 @@ public:
     static constexpr Duration kShortGoal = milliseconds(2), kLongGoal = milliseconds(20);
 
     size_t bytes(bool is_urgent) const;
+    // Returns the number of writers that may pass at a time.
+    size_t depth(bool is_urgent) const;
     void record(size_t bytes, Duration took);
 
 private:
@@ -32,6 +35,8 @@ private:
 
 class Gate final : public port::DiskGate {
 public:
+    explicit Gate(size_t depth_max = 1) : depth_max_(depth_max) {}
+
     size_t piece_bytes() const override;
     void pass(size_t bytes, const std::function<void()>& write) override;
     void remove(const std::string& path, const std::function<void()>& unlink) override;
@@ -39,9 +44,12 @@ public:
     void note_small_sync(Instant now) { small_sync_at_.store(now, std::memory_order_relaxed); }
 
 private:
+    bool is_urgent() const;
+
+    const size_t depth_max_;
     mutable std::mutex mutex_;
-    std::condition_variable turn_ended_;
-    uint64_t next_ticket_ = 0, served_ticket_ = 0;
+    std::deque<std::condition_variable*> waiting_;
+    size_t passing_ = 0;
     PieceSize size_;
     std::atomic<Instant> small_sync_at_;
 };

@@ -1,8 +1,10 @@
 #include "runtime/epoll/disk/disk_gate.h"
 
+#include <cmath>
 #include <fcntl.h>
 #include <filesystem>
 #include <fstream>
+#include <latch>
 #include <sys/stat.h>
 #include <thread>
 #include <vector>
@@ -41,6 +43,28 @@ TEST(PieceSize, APieceOfASlowDeviceStaysShort) {
 
 TEST(PieceSize, ADeviceWithALongLatencyIsBusyMuchOfTheTime) {
     EXPECT_GT(settled_time(milliseconds(8), 150e6, true), milliseconds(12));
+}
+
+TEST(PieceSize, OnlyAQuickDeviceGetsSeveralWritersBesideSmallSyncs) {
+    const auto settled_depth = [](double bytes_per_second) {
+        PieceSize size;
+        for (int i = 0; i < 500; ++i) {
+            const auto queued = static_cast<double>(size.depth(true) * size.bytes(true));
+            size.record(size.bytes(true), Duration(std::lround(1e9 * queued / bytes_per_second)));
+        }
+        return size.depth(true);
+    };
+    EXPECT_EQ(settled_depth(200e6), 1u);
+    EXPECT_GE(settled_depth(5000e6), 5u);
+    EXPECT_LE(settled_depth(5000e6), 7u);
+}
+
+TEST(Gate, LetsAsManyWritersPassAsItIsDeep) {
+    Gate gate(4);
+    std::latch all_inside(4);
+    std::vector<std::jthread> writers(4);
+    for (std::jthread& writer : writers)
+        writer = std::jthread([&] { gate.pass(1, [&] { all_inside.arrive_and_wait(); }); });
 }
 
 TEST(Gate, LetsOneWriterPassAtATime) {
