@@ -6,6 +6,8 @@
 
 namespace asterias::journal {
 
+constexpr uint64_t kAtStart = 3;  // the segment in use, and the two that are ready ahead
+
 std::string SpareSegments::path(uint64_t sequence) const {
     return options_.directory + "/" + segment_name(sequence);
 }
@@ -29,7 +31,11 @@ port::Task<Result<void>> SpareSegments::finish(port::File& file, uint64_t sequen
     if (options_.is_bulk) file.mark_as_bulk();
     // A header must never outlive the size that it promises.
     if (!sized) {
-        auto filling = zeroes_ ? file.preallocate(attempt_.bytes) : file.reserve(attempt_.bytes);
+        // All shards create their bulk journals at once, while a client waits.
+        const bool is_awaited =
+            options_.is_bulk && largest_found_ == 0 && sequence < first_ + kAtStart;
+        auto filling = zeroes_ && !is_awaited ? file.preallocate(attempt_.bytes)
+                                              : file.reserve(attempt_.bytes);
         if (auto filled = co_await std::move(filling); !filled) co_return filled;
     }
     // The header is durable before any record is written: from then on whoever finds a record of
@@ -61,7 +67,6 @@ port::Task<Result<void>> SpareSegments::clear_failed() {
 }
 
 uint64_t SpareSegments::planned_bytes(uint64_t sequence) const {
-    constexpr uint64_t kAtStart = 3;  // the segment in use, and the two that are ready ahead
     uint64_t bytes = std::max(options_.segment_bytes_min(), largest_found_);
     for (uint64_t at = first_ + kAtStart; at <= sequence && bytes < options_.segment_bytes; ++at)
         bytes *= 2;

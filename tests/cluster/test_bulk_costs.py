@@ -58,6 +58,21 @@ def test_batches_are_written_about_twice_and_survive_a_kill(node):
     assert [number for number, value in enumerate(values) if found.get(number) != value] == []
 
 
+def test_the_first_topic_waits_for_no_zeros_in_the_journals_of_16_shards(start_cluster):
+    node = start_cluster(nodes=1, shards=16, options=PATIENT).nodes[0]
+
+    def ready_journals() -> int:
+        """Counts the journals whose second segment has its header, which is written last."""
+        second = pathlib.Path(node.data).glob("journal-*/*02.journal")
+        return sum(any(one.read_bytes()[:8]) for one in second)
+
+    poll(lambda: ready_journals() == 16, PATIENCE, "the main journals")
+    before = written_bytes(node.process.pid)
+    assert node.call("TOPIC.CREATE", "first", "PARTITIONS", 16) == 1
+    poll(lambda: ready_journals() == 32, PATIENCE, "the bulk journals")
+    assert written_bytes(node.process.pid) - before < 64 * MIB
+
+
 def test_batches_evict_no_key_from_the_cache_of_its_leader(node):
     def hits() -> float:
         return node.metric("asterias_leader_cache_hits_total")
