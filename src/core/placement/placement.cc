@@ -1,6 +1,7 @@
 #include "core/placement/placement.h"
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 
 #include "base/mutant.h"
@@ -16,19 +17,40 @@ constexpr double kBytesLeast = 64 * 1024 * 1024, kLoadLeast = 1000;
 // that waver from moving a copy to and fro.
 constexpr double kMargin = 1.25;
 
+// The parts of a weight are evened out each by itself, so that empty groups do not make up for
+// full ones.
+struct Weight {
+    double work = 0, data = 0;
+    double length() const { return std::sqrt(work * work + data * data); }
+    // Returns how much of this weight lies in the direction of `other`.
+    double along(Weight other) const {
+        return other.data == 0 ? work : (work * other.work + data * other.data) / other.length();
+    }
+};
+
+// A replica of keys needs room for its data, and as much again for a snapshot. The groups of a pool
+// are too large for that, and get a margin for their growth.
+uint64_t room_for(const Group& g) { return g.bytes + (g.pool ? g.bytes / 8 : g.bytes); }
+
 // The sums of the weights of replicas, or of leaders, within each pool.
 class Weights {
 public:
     explicit Weights(const View& view) : view_(view) {}
 
-    void add(const Group& g, NodeId node, double weight) {
-        of_nodes_[{g.pool, node}] += weight;
-        of_shards_[shard_of(g, node)] += weight;
+    void set(const Group& g, Weight weight) { of_groups_[g.id] = weight; }
+    double of(const Group& g) { return of_groups_[g.id].length(); }
+    void add(const Group& g, NodeId node) {
+        const Weight own = of_groups_[g.id];
+        for (Weight* sum : {&of_nodes_[{g.pool, node}], &of_shards_[shard_of(g, node)]})
+            *sum = {sum->work + own.work, sum->data + own.data};
     }
     // Returns the weight that `g` meets on a node. Its shard there counts twice as much as the
     // whole node, so that two groups on one shard are separated even if the nodes are even.
     double beside(const Group& g, NodeId node) {
-        return (of_nodes_[{g.pool, node}] + 2 * of_shards_[shard_of(g, node)]) / 3;
+        const Weight own = of_groups_[g.id];
+        return (of_nodes_[{g.pool, node}].along(own) +
+                2 * of_shards_[shard_of(g, node)].along(own)) /
+               3;
     }
 
 private:
@@ -39,8 +61,9 @@ private:
     }
 
     const View& view_;
-    std::map<std::pair<uint32_t, NodeId>, double> of_nodes_;
-    std::map<Shard, double> of_shards_;
+    std::map<std::pair<uint32_t, NodeId>, Weight> of_nodes_;
+    std::map<Shard, Weight> of_shards_;
+    std::map<GroupId, Weight> of_groups_;
 };
 
 class Planner {
@@ -53,10 +76,12 @@ public:
             pool.load += static_cast<double>(g.load);
         }
         for (const Group& g : view.groups) {
-            leads_.add(g, g.leader, lead_weight(g));
+            leads_.set(g, {lead_weight(g)});
+            copies_.set(g, copy_weight(g));
+            leads_.add(g, g.leader);
             for (const Voter& v : g.voters)
-                if (!v.witness && v.node != g.retiring) copies_.add(g, v.node, copy_weight(g));
-            if (g.learner) copies_.add(g, g.learner, copy_weight(g));
+                if (!v.witness && v.node != g.retiring) copies_.add(g, v.node);
+            if (g.learner) copies_.add(g, g.learner);
         }
     }
 
@@ -122,9 +147,10 @@ private:
         if (g.id == kSystemGroup) return 0;
         return 1 + static_cast<double>(g.load) / pools_.at(g.pool).usual_load();
     }
-    double copy_weight(const Group& g) const {
-        if (g.id == kSystemGroup) return 0;
-        return lead_weight(g) + static_cast<double>(g.bytes) / pools_.at(g.pool).usual_bytes();
+    Weight copy_weight(const Group& g) const {
+        if (g.id == kSystemGroup) return {};
+        const double data = static_cast<double>(g.bytes) / pools_.at(g.pool).usual_bytes();
+        return g.pool ? Weight{lead_weight(g), data} : Weight{lead_weight(g) + data};
     }
     // A node that the view does not have was removed.
     Presence presence(NodeId node) const {
@@ -157,12 +183,11 @@ private:
         });
     }
 
-    // The nodes that can take a copy, the best one first. A copy needs room for its data, and as
-    // much again for a snapshot.
+    // The nodes that can take a copy, the best one first.
     std::vector<NodeId> targets(const Group& g, NodeId without) {
         std::vector<std::tuple<ptrdiff_t, double, NodeId>> ranked;
         for (const Node& n : view_.nodes)
-            if (n.active && n.up() && n.room > 2 * g.bytes && !g.holds(n.id))
+            if (n.active && n.up() && n.room > room_for(g) && !g.holds(n.id))
                 ranked.emplace_back(in_zone_of(g, n.id, without), copies_.beside(g, n.id), n.id);
         std::ranges::sort(ranked);
         std::vector<NodeId> nodes;
@@ -250,7 +275,7 @@ private:
                 const auto after = in_zone_of(g, to.front(), v.node);
                 Move move{Kind::Replace, g.id, v.node, to.front(), Reason::Zones};
                 if (after < before) return move;
-                const double weight = copy_weight(g);
+                const double weight = copies_.of(g);
                 const double surplus = copies_.beside(g, v.node) - copies_.beside(g, move.to);
                 double gain = weight * (surplus - kMargin * weight);
                 if (v.node == g.leader) gain /= 2;  // clients notice a change of leader
@@ -284,11 +309,11 @@ private:
     Weights copies_{view_}, leads_{view_};
 };
 
-// A copy needs room for its data, and as much again for a snapshot. No room at all means full.
+// No room at all means full.
 void reserve_room(View& view, const Group& g) {
     const auto node = std::ranges::find(view.nodes, g.learner, &Node::id);
     if (node != view.nodes.end() && node->room > 0)
-        node->room -= std::min(node->room - 1, 2 * g.bytes);
+        node->room -= std::min(node->room - 1, room_for(g));
 }
 
 // The view as it is once the move has begun. The group gets no other move in this round.
@@ -335,8 +360,8 @@ std::string because(const Group& group, const Move& move) {
 std::string lack_of_room(const Node& node, const Group& group) {
     if (node.room == 0) return "the disk of " + name_of(node.id) + " is full or damaged";
     return name_of(node.id) + " has room for " + std::to_string(node.room >> 20) +
-           " MiB, and needs more than " + std::to_string(2 * group.bytes >> 20) +
-           " MiB, twice the size of the replica";
+           " MiB, and needs more than " + std::to_string(room_for(group) >> 20) +
+           (group.pool ? " MiB" : " MiB, twice the size of the replica");
 }
 
 // Returns the groups whose replica cannot leave this node now.

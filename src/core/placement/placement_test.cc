@@ -217,6 +217,37 @@ TEST(Placement, EachShardLeadsOneGroupOfAPool) {
     EXPECT_EQ(leading.size(), 9u);
 }
 
+TEST(Placement, OldDataSpreadsToNewNodesThatHaveAsManyEmptyGroups) {
+    for (const uint32_t shards : {1, 4, 16}) {
+        const size_t old_groups = std::max(8U, 3 * shards);
+        std::vector<std::vector<uint64_t>> groups(old_groups, {1, 2, 3});
+        groups.resize(2 * old_groups, {4, 5, 6});
+        View view = view_of(6, groups);
+        for (Node& node : view.nodes)
+            node.shards = shards;
+        for (Group& g : view.groups) {
+            g.pool = 1;
+            g.bytes = g.votes(NodeId(1)) ? kGiB : 0;
+        }
+        settle(view);
+        for (const Node& node : view.nodes) {
+            const auto full = std::ranges::count_if(
+                view.groups, [&](const Group& g) { return g.bytes > 0 && g.votes(node.id); });
+            EXPECT_LE(std::abs(full - static_cast<ptrdiff_t>(old_groups / 2)), shards > 1 ? 1 : 0)
+                << shards;
+        }
+    }
+}
+
+TEST(Placement, AGroupOfAPoolMayFillMostOfADisk) {
+    View view = view_of(3, {{1, 2}});
+    view.groups[0].bytes = 8 * kGiB;
+    view.nodes[2].room = 10 * kGiB;
+    EXPECT_FALSE(next_move(view));
+    view.groups[0].pool = 1;
+    EXPECT_TRUE(next_move(view));
+}
+
 View drawn(Prng& prng) {
     std::vector<uint64_t> nodes(prng.between(7, 12));
     for (size_t i = 0; i < nodes.size(); ++i)
@@ -233,6 +264,7 @@ View drawn(Prng& prng) {
     for (Group& g : view.groups) {
         g.wanted = static_cast<uint32_t>(prng.between(1, 5));
         g.bytes = prng.below(kGiB) >> prng.below(8);
+        g.pool = static_cast<uint32_t>(prng.below(2));
         g.load = prng.below(20'000) >> prng.below(8);
     }
     view.nodes[0].active = false;

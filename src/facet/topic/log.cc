@@ -10,10 +10,6 @@ namespace {
 constexpr int64_t kTimerMsMost = 3'600'000, kTimerLateMs = 60'000;
 constexpr size_t kGapsKept = 16;
 
-std::string partition_prefix(Table table, uint64_t id, int32_t index) {
-    return with_number(with_number(key_of(table), id), static_cast<uint64_t>(index), 2);
-}
-
 }  // namespace
 
 Log::Log(Store& store, const Definition& topic, int32_t index)

@@ -39,6 +39,9 @@ using kv::key_of;
 inline std::string with_number(std::string key, uint64_t number, int bytes = 8) {
     return std::move(key) + big_endian(number, bytes);
 }
+inline std::string partition_prefix(Table table, uint64_t id, int32_t index) {
+    return with_number(with_number(key_of(table), id), static_cast<uint64_t>(index), 2);
+}
 inline int64_t last_number_in(const Bytes& key) {
     return static_cast<int64_t>(from_big_endian(key.view()));
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "service/cluster/balancer/sizes.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/health/findings.h"
 #include "service/cluster/home_shard.h"
@@ -112,7 +113,7 @@ port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
         const catalogue::Keyspace* own = known->find(catalogue::keyspace_of(g->group));
         const kv::Facet facet = own ? kv::facet_of(own->name) : kv::Facet::None;
         const auto estimate = [facet, group = g->group](port::EngineSnapshot& view) {
-            return replica::estimate_bytes(view, group, catalogue::keyspace_of(group), facet);
+            return size_of_replica(view, group, catalogue::keyspace_of(group), facet);
         };
         const auto found =
             co_await read_view<replica::Estimate>(access_.first(), g->group, nullptr, estimate);

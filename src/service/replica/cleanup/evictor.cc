@@ -112,7 +112,7 @@ Result<std::vector<Drawn>> draw_keys(port::EngineSnapshot& view, GroupId group, 
 
 Result<Estimate> estimate_bytes(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace,
                                 kv::Facet facet) {
-    const bool has_counts = facet == kv::Facet::None || kv::is_chunks(facet);
+    const bool has_counts = facet == kv::Facet::None;
     port::ScanLimit left = kFacetRead;
     Prng prng(group.value);
     const auto sample = TRY(draw_keys(view, group, keyspace, kWeighedMax, prng));

@@ -42,8 +42,8 @@ struct Estimate {
     uint64_t heaviest_bytes = 0;
 };
 // The size of a keyspace, roughly: enough to place its copies. Errors: those of the engine.
-// Only the facet of chunks stores how many elements it has. For any other facet, the
-// result is the size of the elements that were read, so it is too low for a large one.
+// For a facet, the result is the size of the elements that were read, so it is too low for a large
+// one.
 Result<Estimate> estimate_bytes(port::EngineSnapshot& view, GroupId group, KeyspaceId keyspace,
                                 kv::Facet facet);
 
