@@ -52,6 +52,8 @@ struct Options {
     bool is_bulk = false;           // see port::File::mark_as_bulk()
     // Holds from the start, and finds the purged entries that an earlier opening held.
     bool holds = false;
+    // An opening returns the payloads of this many last bytes of the journal. See load().
+    uint64_t loaded_bytes_max = UINT64_MAX;
 
     uint64_t segment_bytes_min() const { return std::min(segment_bytes, first_segment_bytes); }
 };
@@ -70,13 +72,38 @@ struct LogPlace {
     bool operator==(const LogPlace&) const = default;
 };
 
+// An entry without its payload.
+struct EntryHead {
+    Term term;
+    uint32_t crc = 0, bytes = 0;
+
+    static EntryHead of(const wire::Entry& entry) {
+        return {entry.term, entry.crc, static_cast<uint32_t>(entry.payload.size())};
+    }
+    bool operator==(const EntryHead&) const = default;
+};
+
 struct RecoveredGroup {
     Vote vote;
     LogIndex purged_through;  // entries at or below were purged
     Term purged_term{};       // of the entry at purged_through, if reset() said it; else 0
     // An install that began and was not said to have ended: whether the engine has it decides.
     std::optional<LogPlace> installing;
-    std::vector<wire::Entry> entries;  // contiguous, ascending; above purged_through
+    // The log above purged_through is `unloaded`, followed by `entries`.
+    std::vector<wire::Entry> entries;
+    std::vector<EntryHead> unloaded{};
+
+    bool empty() const { return unloaded.empty() && entries.empty(); }
+    LogIndex unloaded_through() const { return purged_through.plus(unloaded.size()); }
+    LogIndex last() const { return unloaded_through().plus(entries.size()); }
+    // Requires: purged_through < index <= last().
+    EntryHead head(LogIndex index) const {
+        const uint64_t at = index.value - purged_through.value - 1;
+        return at < unloaded.size() ? unloaded[at] : EntryHead::of(entries[at - unloaded.size()]);
+    }
+    bool holds(LogPlace at) const {
+        return at.index > purged_through && at.index <= last() && head(at.index).term == at.term;
+    }
 };
 
 struct Recovered {
@@ -112,8 +139,8 @@ public:
     // them.
     virtual void keep(GroupId group, LogIndex from) = 0;
     // The durable entries from `from` on, as far as `through`, until they have `bytes` of payload.
-    // Fewer, or none, if they are purged or moved meanwhile. The caller awaits the task before
-    // close(). Errors: Corrupt, and those of the disk.
+    // Fewer, or none, if they are purged or moved meanwhile. A closed journal can still be read,
+    // and outlives the task. Errors: Corrupt, and those of the disk.
     virtual port::Task<Result<std::vector<wire::Entry>>> read(GroupId group, LogIndex from,
                                                               LogIndex through, size_t bytes) = 0;
     // A snapshot of `at` is about to be installed into the engine (RecoveredGroup::installing says
@@ -188,5 +215,13 @@ struct Opened {
 // nothing was changed on disk), Conflict (another cluster's or node's), Unsupported (format), Io,
 // NoSpace. `shard` and `registry` outlive the journal.
 port::Task<Result<Opened>> open(port::Shard& shard, Options options, Registry& registry, Log log);
+
+// Returns about 1 MiB of the entries of `log` from `from` on, and at least one. Requires: `journal`
+// still has that log, and `from` is in it. The caller awaits the task. Errors: those of read().
+port::Task<Result<std::vector<wire::Entry>>> read_recovered(Journal& journal, GroupId group,
+                                                            const RecoveredGroup& log,
+                                                            LogIndex from);
+// Moves all entries above `after` from log.unloaded to log.entries, under the same conditions.
+port::Task<Result<void>> load(Journal& journal, GroupId group, RecoveredGroup& log, LogIndex after);
 
 }  // namespace asterias::journal

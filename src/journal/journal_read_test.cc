@@ -38,6 +38,30 @@ TEST(JournalRead, EveryDurableEntryIsReadWhereverItHasGone) {
     }
 }
 
+TEST(JournalRead, AnOpeningLoadsOnlyTheLastEntriesAndTheOthersOnRequest) {
+    for (const uint64_t loaded : {0u, 5000u}) {
+        SCOPED_TRACE(loaded);
+        TestNode node(1, small_options());
+        ASSERT_TRUE(node.open());
+        for (uint64_t index = 1; index <= 60; ++index) {
+            node.append(1, 1 + index / 20, index, std::string(index % 25 ? 900 : 20'000, 'x'));
+            ASSERT_TRUE(node.settle());
+        }
+        const ModelGroup model = node.covered[GroupId(1)];
+        node.options.loaded_bytes_max = loaded;
+        ASSERT_TRUE(node.crash_and_open());
+        RecoveredGroup& log = node.recovered.groups[GroupId(1)];
+        EXPECT_EQ(log.entries.size(), loaded / 1000);
+        ASSERT_EQ(log.last(), LogIndex(60));
+        for (const auto& [index, entry] : model.entries)
+            EXPECT_EQ(log.head(LogIndex(index)), EntryHead::of(entry));
+        ASSERT_TRUE(sim::run(*node.shard, load(*node.journal, GroupId(1), log, LogIndex(10))));
+        ASSERT_EQ(log.entries.size(), 50u);
+        for (uint64_t i = 0; i < 50; ++i)
+            EXPECT_EQ(log.entries[i], model.entries.at(11 + i));
+    }
+}
+
 TEST(JournalRead, KeptEntriesOutliveTheirPurgeUntilTheyAreReleasedOrTheNodeRestarts) {
     for (const bool restarts : {false, true}) {
         SCOPED_TRACE(restarts);

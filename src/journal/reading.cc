@@ -52,6 +52,7 @@ port::Task<Result<std::vector<wire::Entry>>> Writer::read(GroupId group, LogInde
             co_return std::unexpected(entry.error());
         }
         taken += kRecordHeaderBytes + entry->payload.size();
+        entry->payload = entry->payload.compact();  // or it would keep the whole window
         entries.push_back(std::move(*entry));
     }
     co_return entries;
@@ -123,7 +124,7 @@ Position Writer::next_record(Position behind) const {
     for (const auto* later : {&held_, &sealed_})
         if (const auto next = later->upper_bound(behind.segment); next != later->end())
             return {next->first, kSegmentHeaderBytes};
-    return {current_.sequence, kSegmentHeaderBytes};
+    return {closed_ ? durable_.segment : current_.sequence, kSegmentHeaderBytes};
 }
 
 // With `bytes` from `at` on, and at least the record there.
@@ -148,6 +149,42 @@ port::Task<Result<void>> Writer::fill(Window& window, Position at, uint64_t byte
 std::unexpected<Error> Writer::damage_at(Position at) const {
     return fail(Errc::Corrupt,
                 spares_.path(at.segment) + " at offset " + std::to_string(at.offset));
+}
+
+port::Task<Result<std::vector<wire::Entry>>> read_recovered(Journal& journal, GroupId group,
+                                                            const RecoveredGroup& log,
+                                                            LogIndex from) {
+    const LogIndex unloaded = log.unloaded_through();
+    if (from > unloaded) {
+        std::vector<wire::Entry> entries;
+        size_t at = from.value - unloaded.value - 1;
+        for (size_t bytes = 0; at < log.entries.size() && bytes < kReadAheadBytes; ++at)
+            bytes += kRecordHeaderBytes + entries.emplace_back(log.entries[at]).payload.size();
+        co_return entries;
+    }
+    constexpr int kAttempts = 16;  // a read returns nothing if its first entry is moved meanwhile
+    for (int attempt = 0; attempt < kAttempts; ++attempt) {
+        auto entries = co_await journal.read(group, from, unloaded, kReadAheadBytes);
+        if (!entries || !entries->empty()) co_return entries;
+    }
+    co_return fail(Errc::Io, "the journal does not return entry " + to_string(from) + " of group " +
+                                 to_string(group));
+}
+
+port::Task<Result<void>> load(Journal& journal, GroupId group, RecoveredGroup& log,
+                              LogIndex after) {
+    after = std::max(after, log.purged_through);
+    if (after >= log.unloaded_through()) co_return Result<void>{};
+    std::vector<wire::Entry> all;
+    all.reserve(log.last().value - after.value);
+    while (after.plus(all.size()) < log.last()) {
+        auto more = co_await read_recovered(journal, group, log, after.plus(all.size() + 1));
+        if (!more) co_return std::unexpected(more.error());
+        std::ranges::move(*more, std::back_inserter(all));
+    }
+    log.unloaded.resize(after.value - log.purged_through.value);
+    log.entries = std::move(all);
+    co_return Result<void>{};
 }
 
 }  // namespace asterias::journal

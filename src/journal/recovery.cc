@@ -231,13 +231,25 @@ Result<void> none_missing(const Survey& survey, const Options& options) {
                                    " was created after it");
 }
 
+// The place that lies `bytes` before `end`, which is in the last segment.
+Position before(const std::vector<Found>& chain, Position end, uint64_t bytes) {
+    for (const Found& segment : chain | std::views::reverse) {
+        const uint64_t used = &segment == &chain.back() ? end.offset : segment.file.end;
+        if (bytes <= used) return {segment.file.sequence, used - bytes};
+        bytes -= used;
+    }
+    return {};
+}
+
+// Only one segment is in memory at a time. `content` is the awaiting caller's, and has the newest
+// segment before and after the call.
 port::Task<Result<void>> replay_all(port::Disk& disk, Recovery& out, std::vector<Found> chain,
-                                    Bytes newest, std::string& why) {
-    Replay replay(out.oldest);
+                                    Position loaded_from, Bytes& content, std::string& why) {
+    Replay replay(out.oldest, loaded_from);
     for (Found& segment : chain) {
         const bool last = &segment == &chain.back();
-        Bytes content = newest;
-        if (!last) {
+        if (chain.size() > 1) {
+            content = {};
             auto read = co_await read_whole(disk, segment.path, segment.file.bytes);
             if (!read) co_return std::unexpected(read.error());
             content = std::move(*read);
@@ -260,7 +272,7 @@ port::Task<Result<void>> replay_all(port::Disk& disk, Recovery& out, std::vector
                 co_return std::unexpected(damage(segment.path, end.offset,
                                                  "earlier records say that the journal was "
                                                  "synced beyond this offset"));
-            out.unproven = content.slice(proven, end.offset - proven);
+            out.unproven = content.slice(proven, end.offset - proven).compact();
             out.recovered.torn_tail =
                 !end.why.empty() || replay.unfinished() ||
                 decode_record_header(content.span().subspan(end.offset), out.end, out.life);
@@ -363,7 +375,9 @@ port::Task<Result<Recovery>> recover(port::Disk& disk, Options options) {
             chain_of(found->files, out.oldest, other_damage(*found, reader.position()), options);
         if (!chain) co_return std::unexpected(chain.error());
         last_path = newest->path;
-        if (auto done = co_await replay_all(disk, out, std::move(*chain), *content, why); !done)
+        const Position loaded = before(*chain, reader.position(), options.loaded_bytes_max);
+        if (auto done = co_await replay_all(disk, out, std::move(*chain), loaded, *content, why);
+            !done)
             co_return std::unexpected(done.error());
         if (auto error = contradicts_end(*newest, *content, out.end, out.life, last_path, why,
                                          out.recovered.torn_tail))

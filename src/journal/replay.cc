@@ -185,7 +185,8 @@ Replay::Verdict Replay::place(const RecordHeader& h, Bytes payload, Position at,
     auto [found, fresh] = groups_.try_emplace(h.group);
     Group& group = found->second;
     const bool moved = h.type == RecordType::Moved;
-    Placed placed{std::move(entry), {at, bytes}};
+    Placed placed{EntryHead::of(entry), {at, bytes}};
+    if (at >= loaded_from_) placed.entry = std::make_unique<wire::Entry>(std::move(entry));
     const Verdict verdict =
         moved ? place_moved(h, group, std::move(placed)) : place_entry(h, group, std::move(placed));
     if (verdict != Verdict::Applied) {
@@ -245,23 +246,24 @@ Result<Replay::Result> Replay::finish() {
         out.purged_term = group.chain.purged_term();
         out.installing = group.chain.installing;
         uint64_t next = out.purged_through.value;
-        out.entries.reserve(group.moved.size() + group.tail.size());
         const auto take = [&](Placed& placed) {
-            result.places.entry(id, placed.entry.index, placed.place);
-            out.entries.push_back(std::move(placed.entry));
+            result.places.entry(id, out.last().next(), placed.place);
+            if (placed.entry) return out.entries.push_back(std::move(*placed.entry));
+            // A moved entry may be loaded although later ones are not.
+            for (const wire::Entry& entry : std::exchange(out.entries, {}))
+                out.unloaded.push_back(EntryHead::of(entry));
+            out.unloaded.push_back(placed.head);
         };
         for (auto& [index, placed] : group.moved) {
             if (index != ++next) break;
             take(placed);
         }
-        if (out.entries.size() != group.moved.size() || next != group.base)
-            return fail(Errc::Corrupt,
-                        "group " + to_string(id) + ": entries above " +
-                            std::to_string(out.purged_through.value + out.entries.size()) +
-                            " are missing, those above " + std::to_string(group.base) +
-                            " are there");
-        for (Placed& placed : group.tail)
-            take(placed);
+        if (out.last() != out.purged_through.plus(group.moved.size()) || next != group.base)
+            return fail(Errc::Corrupt, "group " + to_string(id) + ": entries above " +
+                                           to_string(out.last()) + " are missing, those above " +
+                                           std::to_string(group.base) + " are there");
+        for (; !group.tail.empty(); group.tail.pop_front())
+            take(group.tail.front());
         result.recovered.emplace(id, std::move(out));
         result.chains.emplace(id, std::move(group.chain));
     }

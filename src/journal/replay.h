@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -99,7 +100,9 @@ public:
     };
 
     // `first_segment`: the oldest one needed; its marks are taken as they stand.
-    explicit Replay(uint64_t first_segment) : first_segment_(first_segment) {}
+    // Entries that begin before `loaded_from` are verified, but their payloads are not kept.
+    explicit Replay(uint64_t first_segment, Position loaded_from = {})
+        : first_segment_(first_segment), loaded_from_(loaded_from) {}
 
     // Changes nothing unless Applied.
     Verdict apply(const Record& record);
@@ -121,8 +124,9 @@ public:
 
 private:
     struct Placed {
-        wire::Entry entry;
+        EntryHead head;
         Place place;
+        std::unique_ptr<wire::Entry> entry{};  // null if it is not loaded
     };
     struct Group {
         GroupChain chain;
@@ -155,6 +159,7 @@ private:
     void reset(const RecordHeader& header);
 
     const uint64_t first_segment_;
+    const Position loaded_from_;
     std::map<GroupId, Group> groups_;
     Retention retention_;
     std::optional<Sliced> sliced_;

@@ -8,12 +8,14 @@
 namespace asterias::raft {
 namespace {
 
-const Recovered& checked(const Recovered& recovered) {
-    CHECK(recovered.log_start <= recovered.applied, "only what is applied was compacted");
-    CHECK(
-        recovered.entries.empty() || recovered.entries.front().index == recovered.log_start.next(),
-        "recovered entries follow the compacted part without a gap");
-    return recovered;
+Log take_log(Recovered& recovered) {
+    Log log(recovered.log_start, recovered.log_start_term, {});
+    for (const auto& [through, term] : recovered.unloaded)
+        log.append_unloaded(through, term);
+    CHECK(log.unloaded() <= recovered.applied, "only what is applied was compacted or unloaded");
+    for (Entry& entry : recovered.entries)
+        log.append(std::move(entry));
+    return log;
 }
 
 // Those who were born with their group count from there.
@@ -45,7 +47,7 @@ uint64_t quorum_value(std::vector<uint64_t>& values, size_t majority) {
 Core::Impl::Impl(Config config_in, Recovered recovered, Prng prng_in, Instant now)
     : config(std::move(config_in)),
       prng(prng_in),
-      log(checked(recovered).log_start, recovered.log_start_term, std::move(recovered.entries)),
+      log(take_log(recovered)),
       durability(log.last()),
       memberships(base_of(config.membership, recovered.membership_index)),
       clock(now),
@@ -65,7 +67,7 @@ Core::Impl::Impl(Config config_in, Recovered recovered, Prng prng_in, Instant no
     // The term of an installed snapshot may not have come to the journal; nobody voted in it here.
     if (term < log.term(log.start())) set_hard_state(log.term(log.start()), ReplicaId(0));
     CHECK(term >= log.last_term(), "the journal keeps a term no later than its entries");
-    for (LogIndex i = log.start().next(); i <= log.last(); i = i.next())
+    for (LogIndex i = log.unloaded().next(); i <= log.last(); i = i.next())
         if (log.at(i).kind == EntryKind::Config && i > memberships.index())
             config_appended(log.at(i));
     out.membership.reset();  // membership() says it

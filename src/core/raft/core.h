@@ -67,7 +67,7 @@ struct Config {
     uint32_t lease_drift_ppm = 0;
 };
 
-// What the journal and the engine still had. entries are contiguous, first one at log_start + 1.
+// What the journal and the engine still had. After log_start come `unloaded`, then `entries`.
 struct Recovered {
     HardState hard_state;
     LogIndex log_start;  // the last index that is compacted away; 0: none
@@ -76,6 +76,8 @@ struct Recovered {
     std::vector<Entry> entries;
     LogIndex membership_index{};  // of Config::membership's entry, <= applied; later ones are found
                                   // in `entries`
+    // Applied entries that stay in the journal, as after Unload: the last index of each term.
+    std::vector<std::pair<LogIndex, Term>> unloaded{};
 };
 
 using PersistId = TaggedCounter<struct PersistIdTag>;

@@ -59,6 +59,14 @@ void Log::append(Entry entry) {
     ++size_;
 }
 
+void Log::append_unloaded(LogIndex through, Term term) {
+    CHECK(size_ == 0, "unloaded entries come first");
+    CHECK(through > unloaded_, "a run has entries");
+    CHECK(term >= runs_.back().term, "terms do not fall along a log");
+    if (term > runs_.back().term) runs_.push_back({unloaded_.next(), term});
+    unloaded_ = through;
+}
+
 void Log::truncate_from(LogIndex from, LogIndex commit) {
     CHECK(from > commit, "nothing at or below commit is ever truncated (I4)");
     CHECK(from > unloaded_ && from <= last(), "the caller keeps to the log's range");

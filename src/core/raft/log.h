@@ -35,6 +35,8 @@ public:
 
     // entry.index == last() + 1 and a term not below the last one.
     void append(Entry entry);
+    // Appends (last(), through] as unloaded entries of one term. Requires: no entry is loaded.
+    void append_unloaded(LogIndex through, Term term);
     // Drops [from, last()]; from > commit: what is committed is never dropped (I4).
     void truncate_from(LogIndex from, LogIndex commit);
     // Drops (start(), through].

@@ -9,16 +9,24 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kFirstLook = microseconds(200), kLastLook = milliseconds(10);
-constexpr size_t kCopiedBytesOfBatch = size_t{1024} * 1024;
 // A flush of an engine can free several segments at once, and all of them are needed again.
 // Only a small disk has shorter segments than the default, and it cannot afford the spare ones.
 constexpr size_t kMainSpareSegments = 2, kBulkSpareSegments = 6;
 
 constexpr uint64_t kShardsMax = 64;
+constexpr const char* kNoRoomForLogs = "the disk has no room for the new journals";
+
+// The closed journals from which the entries of the logs can be read.
+struct LogSources {
+    Registry unused;
+    std::map<GroupId, std::shared_ptr<journal::Journal>> of;
+};
 
 bool is_same(const journal::RecoveredGroup& a, const journal::RecoveredGroup& b) {
-    return a.vote == b.vote && a.purged_through == b.purged_through &&
-           a.purged_term == b.purged_term && a.installing == b.installing && a.entries == b.entries;
+    if (a.purged_through != b.purged_through || a.last() != b.last()) return false;
+    for (LogIndex i = a.purged_through.next(); i <= a.last(); i = i.next())
+        if (a.head(i) != b.head(i)) return false;
+    return a.vote == b.vote && a.purged_term == b.purged_term && a.installing == b.installing;
 }
 
 // Adds the logs of a bulk journal to those of its main journal. Returns the groups that it added.
@@ -33,11 +41,12 @@ std::set<GroupId> merge_bulk_logs(Logs& logs, Logs bulk) {
 }
 
 port::Task<Result<Logs>> read_logs(port::Shard& shard, const Options& options, Identity identity,
-                                   Log log) {
+                                   LogSources& sources, Log log) {
     Logs logs;
     for (uint32_t i = 0; i < identity.shards; ++i) {
         for (const JournalKind kind : {JournalKind::Main, JournalKind::Bulk}) {
-            const journal::Options how = journal_options(options, identity, i, kind);
+            journal::Options how = journal_options(options, identity, i, kind);
+            how.loaded_bytes_max = 0;
             const auto files = co_await shard.disk().list(how.directory);
             if (!files && files.error().code != Errc::NotFound)
                 co_return std::unexpected(files.error());
@@ -46,14 +55,18 @@ port::Task<Result<Logs>> read_logs(port::Shard& shard, const Options& options, I
                 co_return fail(Errc::Corrupt,
                                how.directory + " is missing or empty. Put its files back");
             }
-            Registry unused;
-            auto opened = co_await journal::open(shard, how, unused, log);
+            auto opened = co_await journal::open(shard, how, sources.unused, log);
             if (!opened) co_return std::unexpected(opened.error());
             co_await opened->journal->close();
+            const std::shared_ptr<journal::Journal> source = std::move(opened->journal);
             if (kind == JournalKind::Main)
                 logs.merge(opened->recovered.groups);
             else
-                merge_bulk_logs(logs, std::move(opened->recovered.groups));
+                for (const GroupId group :
+                     merge_bulk_logs(logs, std::move(opened->recovered.groups)))
+                    sources.of[group] = source;
+            for (const auto& [group, found] : logs)
+                sources.of.try_emplace(group, source);
         }
     }
     co_return logs;
@@ -75,7 +88,7 @@ Result<void> check_whole(const Options& options, const Identity& identity, const
 
 // All logs go into main journals. The start that follows moves some of them on.
 port::Task<Result<void>> write_logs(port::Shard& shard, const Options& options, Identity identity,
-                                    const Logs& logs, Log log) {
+                                    const Logs& logs, const LogSources& sources, Log log) {
     for (uint32_t i = 0; i < identity.shards; ++i) {
         const journal::Options how = journal_options(options, identity, i, JournalKind::Main);
         if (auto made = co_await shard.disk().create_directories(how.directory); !made)
@@ -84,16 +97,18 @@ port::Task<Result<void>> write_logs(port::Shard& shard, const Options& options, 
         auto opened = co_await journal::open(shard, how, unused, log);
         if (!opened) co_return std::unexpected(opened.error());
         OpenJournal journal(shard, std::move(opened->journal));
-        bool fits = !journal->usage().no_space;
+        Result<void> copied;
+        if (journal->usage().no_space) copied = fail(Errc::NoSpace, kNoRoomForLogs);
         for (const auto& [group, recovered] : logs)
-            if (fits && group.value % identity.shards == i)
-                fits = co_await journal.write_log(group, recovered);
+            if (copied && group.value % identity.shards == i)
+                copied = co_await journal.write_log(group, recovered, *sources.of.at(group));
         co_await journal->close();
-        if (!fits) co_return fail(Errc::NoSpace, "the disk has no room for the new journals");
+        if (!copied) co_return copied;
     }
     if (auto synced = co_await shard.disk().sync_directory(options.directory); !synced)
         co_return synced;
-    const auto written = co_await read_logs(shard, options, identity, log);
+    LogSources copies;
+    const auto written = co_await read_logs(shard, options, identity, copies, log);
     if (!written) co_return std::unexpected(written.error());
     const auto same = [](const auto& a, const auto& b) {
         return a.first == b.first && is_same(a.second, b.second);
@@ -118,6 +133,7 @@ journal::Options journal_options(const Options& options, const Identity& identit
         .node = identity.node,
         .segment_bytes = options.journal_segment_bytes,
         .slice_bytes_max = options.journal_slice_bytes};
+    how.loaded_bytes_max = how.segment_bytes / 8;
     const bool is_small_disk = options.journal_segment_bytes < Options().journal_segment_bytes;
     if (!is_small_disk)
         how.spare_segments_max =
@@ -147,23 +163,22 @@ port::Task<> OpenJournal::synced() {
         co_await port::sleep(shard_, backoff.next());
 }
 
-port::Task<bool> OpenJournal::write_log(GroupId group, const journal::RecoveredGroup& log) {
+port::Task<Result<void>> OpenJournal::write_log(GroupId group, const journal::RecoveredGroup& log,
+                                                journal::Journal& source) {
     journal_->reset(group, log.purged_term ? journal::LogPlace{log.purged_through, log.purged_term}
                                            : journal::LogPlace{});
     if (!log.purged_term) journal_->purge(group, log.purged_through);
-    for (auto next = log.entries.begin(); next != log.entries.end();) {
-        std::vector<wire::Entry> entries;
-        for (size_t bytes = 0; next != log.entries.end() && bytes < kCopiedBytesOfBatch; ++next) {
-            bytes += sizeof(wire::Entry) + next->payload.size();
-            entries.push_back(*next);
-        }
-        if (!journal_->fits(entries)) co_return false;
-        journal_->append(group, entries);
+    for (LogIndex copied = log.purged_through; copied < log.last();) {
+        const auto entries = co_await journal::read_recovered(source, group, log, copied.next());
+        if (!entries) co_return std::unexpected(entries.error());
+        if (!journal_->fits(*entries)) co_return fail(Errc::NoSpace, kNoRoomForLogs);
+        journal_->append(group, *entries);
+        copied = entries->back().index;
         co_await synced();
     }
     if (log.installing) journal_->begin_install(group, *log.installing);
     journal_->set_vote(group, log.vote);
-    co_return true;
+    co_return Result<void>{};
 }
 
 // --- both journals -------------------------------------------------------------------------------
@@ -198,7 +213,7 @@ port::Task<Result<Logs>> Journals::open() {
     if (!bulk) co_return bulk;
     for (const auto& [group, log] : *bulk) {
         const auto in_main = logs->find(group);
-        if (!log.vote.self && !log.entries.empty()) (*bulk_)->remove(group);
+        if (!log.vote.self && !log.empty()) (*bulk_)->remove(group);
         if (log.vote.self && in_main != logs->end() && in_main->second.vote.self)
             co_await forget_in_main(group);
     }
@@ -233,8 +248,8 @@ port::Task<> Journals::use_bulk(GroupId group, const journal::RecoveredGroup* lo
         }
     }
     if (log) {
-        const bool is_copied = co_await bulk_->write_log(group, *log);
-        if (!is_copied) co_return (*bulk_)->remove(group);
+        const auto copied = co_await bulk_->write_log(group, *log, **main_);
+        if (!copied) co_return (*bulk_)->remove(group);
         co_await bulk_->synced();
         co_await forget_in_main(group);
     }
@@ -258,20 +273,23 @@ journal::Journal::Usage Journals::usage() const {
 
 port::Task<Result<Identity>> reshard(port::Shard& shard, const Options& options, Identity identity,
                                      uint32_t shards, Log log) {
-    const auto logs = co_await read_logs(shard, options, identity, log);
+    LogSources sources;
+    const auto logs = co_await read_logs(shard, options, identity, sources, log);
     if (!logs) co_return std::unexpected(logs.error());
     if (const auto whole = check_whole(options, identity, *logs); !whole)
         co_return std::unexpected(whole.error());
     Identity next = identity;
     next.shards = shards;
     ++next.journal_set;
-    if (const auto written = co_await write_logs(shard, options, next, *logs, log); !written) {
+    if (const auto written = co_await write_logs(shard, options, next, *logs, sources, log);
+        !written) {
         (void)co_await drop_other_journals(shard.disk(), options.directory, identity.journal_set);
         co_return fail(written.error().code,
                        "cannot change the number of shards: " + written.error().context +
                            ". The node still starts with --shards " +
                            std::to_string(identity.shards));
     }
+    sources.of.clear();
     auto done = co_await store_identity(shard.disk(), options.directory, next);
     if (done)
         done = co_await drop_other_journals(shard.disk(), options.directory, next.journal_set);

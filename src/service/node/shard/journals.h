@@ -39,9 +39,10 @@ public:
     journal::Journal* operator->() const { return journal_.get(); }
     // Waits until the current batch is durable. Requires: that batch is not empty.
     port::Task<> synced();
-    // Writes a group's log and then its vote. Returns false if the disk is full. The caller awaits
-    // the task, so `log` outlives it.
-    port::Task<bool> write_log(GroupId group, const journal::RecoveredGroup& log);
+    // Copies a group's log from `source`, and then writes its vote. The caller awaits the task, so
+    // the arguments outlive it. Errors: NoSpace, and those of journal::read_recovered().
+    port::Task<Result<void>> write_log(GroupId group, const journal::RecoveredGroup& log,
+                                       journal::Journal& source);
 
 private:
     void on_persisted(journal::BatchId through) override;

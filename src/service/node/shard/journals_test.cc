@@ -54,8 +54,9 @@ struct Start {
 };
 
 port::Task<bool> store(Start& start, const journal::RecoveredGroup& log) {
-    co_await start.journals.of(kGroup).write_log(kGroup, log);
-    co_await start.journals.of(kGroup).synced();
+    OpenJournal& journal = start.journals.of(kGroup);
+    if (!co_await journal.write_log(kGroup, log, *journal)) co_return false;
+    co_await journal.synced();
     co_await start.disk.sync_directory("data");
     co_return (co_await start.disk.sync_directory(".")).has_value();
 }
@@ -65,7 +66,11 @@ port::Task<> move(Start& start, bool& is_done) {
     is_done = true;
 }
 
-void expect_sample(const journal::RecoveredGroup& found) {
+void expect_sample(Start& start) {
+    journal::RecoveredGroup found = start.logs[kGroup];
+    EXPECT_FALSE(found.unloaded.empty());
+    ASSERT_TRUE(
+        sim::run(start.shard, journal::load(*start.journals.of(kGroup), kGroup, found, {})));
     const journal::RecoveredGroup wanted = sample_log();
     EXPECT_EQ(found.vote, wanted.vote);
     EXPECT_EQ(found.purged_through, wanted.purged_through);
@@ -84,7 +89,7 @@ TEST(Journals, ALogMovesWholeOrNotAtAllWhereverThePowerFails) {
     for (int steps = 0;; ++steps, ++interrupted) {
         image.crash(prng);
         Start start(image, prng);
-        expect_sample(start.logs[kGroup]);
+        expect_sample(start);
         if (start.journals.kind_of(kGroup) == JournalKind::Bulk) break;
         bool is_done = false;
         start.scope.spawn("move", move(start, is_done));

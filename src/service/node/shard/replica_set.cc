@@ -235,7 +235,7 @@ port::Task<Result<void>> ReplicaSet::open_group(GroupId group, journal::Recovere
     }
     if (*removed >= self && !MUTANT(replica_old_life_revived)) {
         // The replica was removed, but a crash may have left its log in the journal.
-        if (!recovered.entries.empty()) journals_.of(group)->remove(group);
+        if (!recovered.empty()) journals_.of(group)->remove(group);
         co_return Result<void>{};
     }
     if (journal_kind_for(group) == JournalKind::Bulk)
@@ -287,7 +287,7 @@ port::Task<Result<void>> ReplicaSet::erase_dropped(const Logs& left) {
         const auto removed = co_await replica::load_removed(context_.engine, shard_, group);
         if (removed && *removed >= self) {
             // A crash may have left the log in the journal, where it would otherwise stay forever.
-            if (!recovered.entries.empty()) journals_.of(group)->remove(group);
+            if (!recovered.empty()) journals_.of(group)->remove(group);
             continue;
         }
         // It is no longer known which engine held the group, so erase it from both.

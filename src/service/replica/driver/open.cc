@@ -9,19 +9,18 @@
 namespace asterias::replica {
 namespace {
 
-// If the log has the entry at this place, it is kept after an install (rule 27).
-bool holds(const std::vector<wire::Entry>& entries, journal::LogPlace place) {
-    return std::ranges::any_of(entries, [place](const auto& entry) {
-        return entry.index == place.index && entry.term == place.term;
-    });
+// An install has happened. If the log has the entry at its place, the log is kept (rule 27).
+bool is_replaced(const journal::RecoveredGroup& log, const Applied& applied) {
+    return log.installing && applied.index >= log.installing->index && !log.holds(*log.installing);
 }
 
-bool install_happened(const journal::RecoveredGroup& recovered, const Applied& applied) {
-    return recovered.installing && applied.index >= recovered.installing->index;
+LogIndex last_of(const raft::Recovered& core) {
+    if (!core.entries.empty()) return core.entries.back().index;
+    return core.unloaded.empty() ? core.log_start : core.unloaded.back().first;
 }
 
 Result<void> check_together(GroupId group, const raft::Recovered& core) {
-    const LogIndex last = core.entries.empty() ? core.log_start : core.entries.back().index;
+    const LogIndex last = last_of(core);
     if (core.applied > last)
         return fail(
             Errc::Corrupt,
@@ -52,22 +51,26 @@ Result<raft::Recovered> recover(const raft::Config& config,
                          applied.index,
                          {},
                          applied.membership_index};
-    const auto& entries = recovered.entries;
-    size_t first = 0;
-    if (install_happened(recovered, applied) && !holds(entries, *recovered.installing)) {
+    LogIndex first = recovered.purged_through.next();
+    if (is_replaced(recovered, applied)) {
         core.log_start = recovered.installing->index;
         core.log_start_term = recovered.installing->term;
-        first = entries.size();
+        first = recovered.last().next();
     } else if (recovered.purged_term) {
         core.log_start = recovered.purged_through;
         core.log_start_term = recovered.purged_term;
-    } else if (recovered.purged_through && !entries.empty()) {
+    } else if (recovered.purged_through && !recovered.empty()) {
         // The journal keeps the entry at the log's start itself, for its term (see compact()).
-        core.log_start = entries.front().index;
-        core.log_start_term = entries.front().term;
-        first = 1;
+        core.log_start = std::exchange(first, first.next());
+        core.log_start_term = recovered.head(core.log_start).term;
     }
-    core.entries.assign(entries.begin() + static_cast<ptrdiff_t>(first), entries.end());
+    for (; first <= recovered.unloaded_through(); first = first.next()) {
+        const Term term = recovered.head(first).term;
+        if (!core.unloaded.empty() && core.unloaded.back().second == term) core.unloaded.pop_back();
+        core.unloaded.emplace_back(first, term);
+    }
+    core.entries.assign(std::ranges::lower_bound(recovered.entries, first, {}, &wire::Entry::index),
+                        recovered.entries.end());
     if (auto fits = check_together(config.group, core); !fits) return std::unexpected(fits.error());
     return core;
 }
@@ -86,6 +89,10 @@ port::Task<Result<std::unique_ptr<Replica>>> Replica::open(Parts parts, Keyspace
         applied = std::move(**stored);
         config.membership = applied.membership;
     }
+    if (stored && !is_replaced(recovered, applied))
+        if (auto read = co_await journal::load(parts.journal, group, recovered, applied.index);
+            !read)
+            co_return std::unexpected(read.error());
     std::unique_ptr<Replica> replica(
         new Replica(parts, keyspace, std::move(config), std::move(applied)));
     Applier& applier = *replica->applier_;
@@ -107,12 +114,12 @@ Result<void> Replica::begin(journal::RecoveredGroup recovered) {
     raft::Recovered core = TRY(recover(group_->config, recovered, applier_->applied()));
     // Whether an install that began has happened is now decided for good (rule 26).
     if (recovered.installing) {
-        if (install_happened(recovered, applier_->applied()) && core.entries.empty())
+        if (core.applied >= recovered.installing->index && last_of(core) == core.log_start)
             group_->parts.journal.reset(group_->id(), *recovered.installing);
         else
             group_->parts.journal.installed(group_->id());
     }
-    stored_log_->begin(core);
+    stored_log_->begin(core, recovered);
     const uint64_t drawn = group_->parts.shard.entropy().next();
     evaluator_->answers().begin(drawn >> 1);
     group_->core =

@@ -20,10 +20,7 @@ void settle_install(journal::Journal& journal, GroupId group, LogIndex applied,
                     journal::RecoveredGroup& log) {
     if (!log.installing) return;
     const journal::LogPlace place = *log.installing;
-    const bool agrees = std::ranges::any_of(log.entries, [place](const wire::Entry& entry) {
-        return entry.index == place.index && entry.term == place.term;
-    });
-    if (applied < place.index || agrees) return journal.installed(group);
+    if (applied < place.index || log.holds(place)) return journal.installed(group);
     journal.reset(group, place);
     log.entries.clear();
 }
@@ -56,6 +53,9 @@ port::Task<Result<journal::RecoveredGroup>> Replica::refound(Parts parts, Keyspa
     if (!stored) co_return std::unexpected(stored.error());
     const Applied before = stored->value_or(Applied{});
     if (before.index >= seed.index) co_return recovered;
+    if (auto read = co_await journal::load(parts.journal, seed.group, recovered, before.index);
+        !read)
+        co_return std::unexpected(read.error());
 
     journal::RecoveredGroup after;
     after.vote = {seed.term, {}, seed.replica};

@@ -24,9 +24,10 @@ public:
         for (const auto& entry : entries) {
             if (entry.index <= start_) continue;
             sums_.resize(std::min<size_t>(sums_.size(), entry.index.value - start_.value));
-            sums_.push_back(total() + entry.payload.size());
+            append_size(entry.payload.size());
         }
     }
+    void append_size(uint64_t bytes) { sums_.push_back(total() + bytes); }
     // The log begins behind `through` now, which may lie beyond its end.
     void compact(LogIndex through) {
         sums_.erase(sums_.begin(), sums_.begin() + static_cast<ptrdiff_t>(place_of(through)));

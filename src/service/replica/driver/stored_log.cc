@@ -23,9 +23,12 @@ constexpr Duration kAcknowledgementDelayMax = milliseconds(400);
 constexpr Duration kLogReadAgain = milliseconds(100);
 }  // namespace
 
-void StoredLog::begin(const raft::Recovered& recovered) {
+void StoredLog::begin(const raft::Recovered& recovered, const journal::RecoveredGroup& stored) {
     compacted_ = purged_ = dropped_ = recovered.log_start;
     log_sizes_.reset(recovered.log_start);
+    if (!recovered.unloaded.empty())
+        for (LogIndex i = purged_.next(); i <= stored.unloaded_through(); i = i.next())
+            log_sizes_.append_size(stored.head(i).bytes);
     log_sizes_.append(recovered.entries);
 }
 

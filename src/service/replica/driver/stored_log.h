@@ -16,7 +16,7 @@ class StoredLog {
 public:
     StoredLog(Group& group, Applier& applier)
         : group_(group), applier_(applier), persisted_changed_(group.parts.shard) {}
-    void begin(const raft::Recovered& recovered);
+    void begin(const raft::Recovered& recovered, const journal::RecoveredGroup& stored);
 
     void persist(const raft::Output& output);
     void on_persisted(journal::BatchId through);
