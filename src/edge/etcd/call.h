@@ -97,6 +97,9 @@ public:
     void wind_up();
     void review_user();
     void tick(Instant now);
+    void on_body_step(Instant now) {
+        if (owed_since_) owed_since_ = now;
+    }
     bool has_watches() const { return watches_ != nullptr; }
 
     // The handlers of etcd's methods use the following functions.

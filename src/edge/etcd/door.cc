@@ -47,8 +47,13 @@ port::Consumed Connection::on_data(const Bytes& available) {
             *is_http2 ? grpc::make_http2() : grpc::make_http1(parts_.options.json_bytes_max());
     }
     const size_t taken = transport_->receive(available);
-    if (!transport_->is_in_request()) last_request_ = parts_.gateway.now();
     const size_t body = transport_->held_bytes();
+    // A busy node reads a long body slowly, so each step of it has its own deadline.
+    const bool is_step = body / kSmallBytes > body_bytes_ / kSmallBytes;
+    if (is_step || !transport_->is_in_request()) last_request_ = parts_.gateway.now();
+    if (is_step)
+        for (auto& [stream, call] : calls_)
+            call.on_body_step(last_request_);
     if (!hold(std::exchange(body_bytes_, body), body)) {
         end();
         return {available.size(), 0};
