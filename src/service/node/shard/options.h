@@ -11,6 +11,7 @@
 #include "port/keyring.h"
 #include "port/net.h"
 #include "service/node/shard/limits.def"
+#include "service/replica/driver/log_budget.h"
 #include "service/replica/snapshot/snapshot_send.h"
 #include "service/router/router.h"
 #include "service/rpc/endpoint.h"
@@ -82,6 +83,7 @@ struct Options {
     size_t replica_unwritten_bytes_max = 64 * 1024 * 1024;  // applied bytes that the engine lacks
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;     // log kept per group for lagging peers
     uint64_t log_memory_bytes = 2 * 1024 * 1024;            // the part of that log kept in memory
+    replica::LogBudget log_budget;
     // The log that the node keeps for the readers of the stream of changes, over all its journals.
     uint64_t stream_retained_bytes_max = uint64_t{4} << 30;
     Duration moment_interval = seconds(1);

@@ -52,8 +52,9 @@ ReplicaSet::ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue
       sending_(context.options.snapshots_sending_max),
       receiving_(context.options.snapshots_receiving_max),
       leader_cache_(context.options.leader_cache_bytes / shard_.shard_count(), context.registry),
-      bulk_cache_(std::min(context.options.leader_cache_bytes, kBulkCacheBytesMax),
-                  context.registry),
+      bulk_cache_(
+          std::min(context.options.leader_cache_bytes / shard_.shard_count(), kBulkCacheBytesMax),
+          context.registry),
       bulk_window_(kBulkWindowBytes),
       held_(context.identity.held),
       flush_pace_(context.options.journal_flush_bytes, context.options.compact_entries),
@@ -148,6 +149,7 @@ replica::Parts ReplicaSet::parts(GroupId group) {
     parts.unwritten_bytes_max = context_.options.replica_unwritten_bytes_max;
     parts.log_retained_bytes_max = context_.options.log_retained_bytes_max;
     parts.log_memory_bytes = context_.options.log_memory_bytes;
+    parts.log_budget = context_.options.log_budget;
     parts.long_journal_bytes = context_.options.journal_flush_bytes;
     parts.snapshot_pace = context_.options.snapshot_pace;
     parts.sending = &sending_;

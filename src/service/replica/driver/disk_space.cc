@@ -81,7 +81,12 @@ bool DiskSpace::follower_has_space(const raft::Message& message, const LogSizes&
     // What cannot be applied stays in memory. The leader hears that this engine takes no writes.
     const bool waits = applier_.is_blocked() && log.bytes_behind(applier_.applied().index) >
                                                     group_.parts.unwritten_bytes_max;
-    if (waits) return false;
+    // A follower that catches up from a long log may receive it faster than it can apply it.
+    const bool is_hasty =
+        append->commit > append->entries.back().index &&
+        (applier_.wants_turn() || applier_.waits_for_engine()) &&
+        log.bytes_behind(applier_.applied().index) > group_.parts.unwritten_bytes_max;
+    if (waits || is_hasty) return false;
     return !journal_full_ || group_.parts.journal.fits(append->entries);
 }
 

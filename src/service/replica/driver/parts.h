@@ -16,6 +16,7 @@
 #include "port/shard.h"
 #include "service/execute/execute.h"
 #include "service/forward/codec.h"
+#include "service/replica/driver/log_budget.h"
 #include "service/replica/limits.def"
 #include "service/replica/snapshot/snapshot_send.h"
 
@@ -153,6 +154,7 @@ struct Parts {
     uint64_t log_memory_bytes = 2 * 1024 * 1024;
     // Above this journal size, compact in smaller steps, as many short logs can fill the journal.
     uint64_t long_journal_bytes = 256 * 1024 * 1024;
+    LogBudget log_budget{};
     SnapshotPace snapshot_pace{};
     // Limits on concurrent snapshots, shared by the replicas of a shard, or nullptr for no limit.
     SnapshotSlots* sending = nullptr;

@@ -34,6 +34,7 @@ public:
         start_ = std::max(start_, through);
     }
 
+    uint64_t entries() const { return sums_.size() - 1; }
     uint64_t bytes() const { return bytes_behind(start_); }
     uint64_t bytes_behind(LogIndex index) const { return total() - sums_[place_of(index)]; }
     // Grows with each entry that is appended, and does not fall by compact().

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "service/replica/cleanup/evictor.h"
 #include "service/replica/driver/bulk_window.h"
 
 namespace asterias::replica {
@@ -15,6 +16,7 @@ constexpr Duration kFlushInterval = seconds(1);
 // node.
 constexpr uint64_t kWitnessKeeps = 16;
 constexpr uint64_t kStepsWhileFull = 50;  // for one at other times
+constexpr uint64_t kLongLogBytes = uint64_t{1024} * 1024;
 constexpr size_t kLogReadBytes = 1024 * 1024;
 // A follower in a bulk group acknowledges late while its engine lacks this much. The delay is
 // bounded, because its vote in an election waits behind the entries.
@@ -91,22 +93,68 @@ void StoredLog::installed(const raft::SnapshotMeta& meta) {
     }
 }
 
-LogIndex StoredLog::compactable() {
+void StoredLog::count() {
+    on_disk_.set(log_sizes_.bytes_behind(purged_));
+    entries_.set(log_sizes_.entries());
+    is_long_.set(on_disk_.own() > kLongLogBytes ? 1 : 0);
+    unflushed_.set(log_sizes_.bytes_behind(applier_.durable()));
+}
+
+void StoredLog::request_flush() {
+    if (group_.now() < next_flush_request_) return;
+    next_flush_request_ = group_.now() + kFlushInterval;
+    group_.parts.engine.request_flush();
+}
+
+uint64_t StoredLog::retained_bytes_max(bool disk_full) {
+    const uint64_t usual = group_.parts.log_retained_bytes_max;
+    if (applier_.is_witness()) return usual * kWitnessKeeps;
+    const LogBudget& budget = group_.parts.log_budget;
+    const LogIndex matched = applier_.applied().matched_by_all;
+    uint64_t most = usual;
+    // A peer that is behind the start of the log needs a snapshot anyway.
+    if (!group_.parts.bulk_window && !disk_full && entries_.of_node() < budget.entries &&
+        matched >= purged_ && log_sizes_.bytes_behind(matched) > usual / 2) {
+        if (log_sizes_.total() >= next_weighing_ && !std::exchange(is_weighing_, true))
+            group_.scope.spawn("replica.weigh_log", weigh());
+        most = std::max(usual, worth_bytes_.value_or(UINT64_MAX));
+    }
+    if (on_disk_.of_node() <= budget.disk_bytes) return most;
+    return std::min(most, budget.disk_bytes / std::max<uint64_t>(is_long_.of_node(), 1));
+}
+
+port::Task<> StoredLog::weigh() {
+    const Parts& parts = group_.parts;
+    next_weighing_ = log_sizes_.total() + parts.log_retained_bytes_max / 4;
+    const auto known = parts.host.known_catalogue();
+    const catalogue::Keyspace* own = known ? known->of(group_.id()) : nullptr;
+    const auto bytes = std::make_shared<uint64_t>(0);
+    port::Engine::Work estimate = [bytes, group = group_.id(), keyspace = group_.keyspace,
+                                   facet = own ? own->facet()
+                                               : kv::Facet::None](port::EngineSnapshot& view) {
+        if (const auto found = estimate_bytes(view, group, keyspace, facet)) *bytes = found->bytes;
+    };
+    std::shared_ptr<port::EngineSnapshot> view = parts.engine.snapshot();
+    co_await parts.engine.visit(parts.shard, std::move(view), std::move(estimate));
+    const auto space = co_await parts.shard.disk().space(parts.directory);
+    const bool has_room =
+        space && space->available > space->total / 20 + port::default_reserve(space->total);
+    worth_bytes_ = has_room ? *bytes : 0;
+    is_weighing_ = false;
+}
+
+LogIndex StoredLog::compactable(bool disk_full) {
     if (MUTANT(replica_purge_early)) return applier_.applied().index;
     const LogIndex wanted = std::min(applier_.durable(), applier_.applied().matched_by_all);
     const bool keeps = applier_.is_witness();
-    const uint64_t most = group_.parts.log_retained_bytes_max * (keeps ? kWitnessKeeps : 1);
+    const uint64_t most = retained_bytes_max(disk_full);
     // A peer that needs an unreadable entry gets a snapshot. A witness has none to give.
     LogIndex bound = keeps ? LogIndex() : unreadable_;
     if (log_sizes_.bytes_behind(purged_) > most)
         bound = std::max(bound, log_sizes_.start_for(most / 2));
     if (bound <= purged_) return wanted;
     if (MUTANT(replica_log_dropped_early)) return std::min(bound, applier_.applied().index);
-    const Instant now = group_.now();
-    if (applier_.durable() < bound && now >= next_flush_request_) {
-        next_flush_request_ = now + kFlushInterval;
-        group_.parts.engine.request_flush();
-    }
+    if (applier_.durable() < bound) request_flush();
     const LogIndex through = std::max(wanted, std::min(applier_.durable(), bound));
     if (through > wanted && keeps) drop_tail(through);
     return through;
@@ -128,7 +176,8 @@ void StoredLog::drop_tail(LogIndex through) {
 bool StoredLog::is_worth_a_step(LogIndex through, bool disk_full) const {
     if (through <= purged_) return false;
     const Parts& parts = group_.parts;
-    const bool is_pressed = disk_full || parts.journal.usage().bytes > parts.long_journal_bytes;
+    const bool is_pressed = disk_full || parts.journal.usage().bytes > parts.long_journal_bytes ||
+                            on_disk_.of_node() > parts.log_budget.disk_bytes;
     const uint64_t part = is_pressed ? kStepsWhileFull : 1;
     return through.value >= purged_.value + parts.compact_entries / part ||
            log_sizes_.bytes_behind(purged_) > parts.log_retained_bytes_max / part ||
@@ -138,8 +187,15 @@ bool StoredLog::is_worth_a_step(LogIndex through, bool disk_full) const {
 void StoredLog::compact(std::optional<LogIndex> kept, bool disk_full) {
     if (applier_.is_installing()) return;
     applier_.note_flushes();
+    count();
+    const bool start_is_costly = unflushed_.own() > group_.parts.log_retained_bytes_max ||
+                                 unflushed_.of_node() > group_.parts.log_budget.unflushed_bytes;
+    // A group with few writes would only make its engine write small tables.
+    if (start_is_costly &&
+        unflushed_.own() > log_sizes_.bytes_behind(applier_.in_engine()) + kLongLogBytes / 4)
+        request_flush();
     const bool was_longer = compacted_ < purged_;
-    if (const LogIndex through = compactable(); is_worth_a_step(through, disk_full)) {
+    if (const LogIndex through = compactable(disk_full); is_worth_a_step(through, disk_full)) {
         purged_ = through;
         // The entry at the log's start stays in the journal: its term is asked for at the next
         // start.
@@ -151,22 +207,26 @@ void StoredLog::compact(std::optional<LogIndex> kept, bool disk_full) {
         log_sizes_.compact(start);
         group_.core->step({group_.now(), raft::Compact{start}});
     }
+    count();
     if (compacted_ < purged_ || was_longer)
         group_.parts.journal.keep(group_.id(),
                                   compacted_ < purged_ ? compacted_.next() : LogIndex());
 }
 
 void StoredLog::halt() {
+    unflushed_.set(0);
     if (compacted_ < purged_) group_.parts.journal.keep(group_.id(), {});
 }
 
 // No peer needs what all have. The peers of a quiet group that lack anything are down.
 void StoredLog::unload() {
     if (applier_.is_installing()) return;
-    const uint64_t most = group_.core->is_quiet() ? 0 : group_.parts.log_memory_bytes;
+    const bool is_scarce = in_memory_.of_node() > group_.parts.log_budget.memory_bytes;
+    const uint64_t most = group_.core->is_quiet() || is_scarce ? 0 : group_.parts.log_memory_bytes;
     const LogIndex through =
         std::max(applier_.applied().matched_by_all, log_sizes_.start_for(most));
     group_.core->step({group_.now(), raft::Unload{through}});
+    in_memory_.set(log_sizes_.bytes_behind(std::min(through, applier_.applied().index)));
 }
 
 void StoredLog::read(const raft::EntriesWanted& wanted) {
