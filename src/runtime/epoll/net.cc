@@ -135,7 +135,7 @@ private:
         const bool may_be_refused = plain && !how_.plain_refusal.empty();
         if (may_be_refused && how_.tls->closed()) return socket.refuse(how_.plain_refusal);
         if (plain && how_.of_clients) net_.add_plain_client(socket, may_be_refused);
-        if (how_.of_clients) socket.mark_as_client(address_);
+        if (how_.of_clients) socket.mark_as_client(address_, how_.kind);
         ++net_.shard().counts().accepts;
         plain ? how_.plain(socket.admit(count_)) : service_->accept(socket.admit(count_));
     }
@@ -287,11 +287,11 @@ void EpollNet::serve_streams() {
 
 void EpollNet::flush() {
     handshake_steps_ = 0;
-    if (dirty_.empty()) return;
     flushing_.swap(dirty_);
     for (Socket*& socket : flushing_)
         if (socket) std::exchange(socket, nullptr)->flush();
     flushing_.clear();
+    memory_.end_turn();
 }
 
 Socket* EpollNet::least_handshake_beyond(size_t most) const {

@@ -68,6 +68,7 @@ public:
     void forget_plain_client(Socket& socket);
     EpollShard& shard() { return shard_; }
     SharedChunk& chunk() { return chunk_; }
+    ClientMemory& memory() { return memory_; }
     size_t open() const { return open_; }
     void opened() { gauge_.set(static_cast<int64_t>(++open_)); }
     void closed() { gauge_.set(static_cast<int64_t>(--open_)); }
@@ -104,6 +105,7 @@ private:
     Gauge &gauge_, &plain_gauge_;
     Counter &handshakes_, &handshake_failures_, &resumptions_;
     SharedChunk chunk_;
+    ClientMemory memory_{shard_};
     LogGate preamble_gate_;
     size_t open_ = 0;
     std::vector<Socket*> dirty_, flushing_;

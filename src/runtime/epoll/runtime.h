@@ -44,6 +44,9 @@ struct RuntimeOptions {
     size_t max_message_bytes = 1u << 30;
     // Per shard; connections accepted beyond it are closed at once and counted.
     size_t max_connections = 65536;
+    // For the connections of clients on all shards (client_memory.h). Any shard calls the function.
+    size_t client_bytes_max = SIZE_MAX / 2;
+    std::function<bool()> is_memory_short = [] { return false; };
     // How long a connection may take to deliver its last output after close_after_flush().
     Duration linger = seconds(5);
     // TLS: from the accept to the end of the handshake; and how many a shard has under way, beyond
@@ -105,6 +108,13 @@ struct Preamble {
     Read read = nullptr;
 };
 
+// How the clients of a listener are charged for memory.
+enum class ClientKind : uint8_t {
+    Usual,
+    Transfers,  // their server holds chunks of files for them
+    Probes,     // they never wait, so their server needs a bound of its own
+};
+
 // What a listener of this runtime can be beyond port::Net::listen.
 struct Listening {
     std::shared_ptr<Tls> tls;  // null: its connections are plain
@@ -126,6 +136,7 @@ struct Listening {
     // With `tls`: its certificates come before that of `tls`, and serve even if that has none.
     std::shared_ptr<port::CertificateChooser> certificates{};
     bool asks_for_no_certificate = false;  // of clients, even if `tls` has authorities for them
+    ClientKind kind = ClientKind::Usual;   // with `of_clients`
 };
 
 class Runtime {

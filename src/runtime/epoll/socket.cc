@@ -49,8 +49,9 @@ std::unique_ptr<port::Connection> Socket::admit(Count count) {
     return std::make_unique<Handle>(*this);
 }
 
-void Socket::mark_as_client(const port::Address& listening) {
+void Socket::mark_as_client(const port::Address& listening, ClientKind kind) {
     is_of_client_ = true;
+    claim_.kind = kind;
     if (!peer_.local.host.empty()) return;
     const bool is_any = listening.host == "0.0.0.0" || listening.host == "::";
     peer_.local = is_any ? local_address(fd_.get()).to_unmapped() : listening;
@@ -148,7 +149,7 @@ void Socket::release() {
 }
 
 void Socket::mark_dirty() {
-    if (dirty_ || blocked_) return;
+    if (dirty_) return;
     dirty_ = true;
     net_.add_dirty(*this);
 }
@@ -170,8 +171,8 @@ void Socket::on_ready(uint32_t events) {
     }
     // Gone in both directions, and no receive is going to find out. After end_output(), a hang-up
     // without an error is the other side's end of file, before which there may be data.
-    if ((events & (output_ended_ ? uint32_t{EPOLLERR} : kGone)) && (end_seen_ || paused_) &&
-        !failure_) {
+    if ((events & (output_ended_ ? uint32_t{EPOLLERR} : kGone)) &&
+        (end_seen_ || paused_ || claim_.waiting) && !failure_) {
         int error = 0;
         socklen_t size = sizeof error;
         ::getsockopt(fd_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
@@ -196,12 +197,17 @@ void Socket::advance() {
     if (stage_ == Stage::Flushing && failure_) return close_descriptor();
     if (!may_call()) return;
     if (!failure_ && std::exchange(drained_, false)) handler_->on_drained();
-    if (may_call() && !failure_ && !paused_ && std::exchange(show_again_, false) &&
-        rest_.size() >= std::max<size_t>(wanted_, 1))
-        present(rest_.bytes(), false);
-    if (may_call() && !failure_ && !paused_ && readable_ && !end_seen_) receive_in_turn();
+    if (may_call() && !failure_ && !paused_ && (show_again_ || (readable_ && !end_seen_))) read();
     if (std::exchange(send_failed_, false)) receive_last_words();
     if (may_call() && failure_) report_closed();
+}
+
+void Socket::read() {
+    if (is_of_client_ && turn_ == Turn::None && !net_.memory().may_read(*this)) return;
+    if (std::exchange(show_again_, false) && rest_.size() >= std::max<size_t>(wanted_, 1))
+        present(rest_.bytes(), false);
+    if (may_call() && !failure_ && !paused_ && readable_ && !end_seen_) receive_in_turn();
+    if (is_of_client_) net_.memory().count(*this);
 }
 
 // A server that refuses an upload answers and closes, and its answer is here when the send fails.
@@ -231,7 +237,8 @@ void Socket::take_turn() {
     advance();
     turn_ = Turn::None;
     // Its next receive may still fit into this turn of the loop.
-    if (may_call() && !failure_ && !paused_ && readable_ && !end_seen_ && full_receive_)
+    if (may_call() && !failure_ && !paused_ && readable_ && !end_seen_ && full_receive_ &&
+        net_.memory().may_read(*this))
         receive_in_turn();
     busy_ = false;
     if (doomed_) delete this;
@@ -274,6 +281,7 @@ bool Socket::received(ssize_t n, size_t room) {
     ++counts.receives;
     if (n > 0) {
         counts.received_bytes += static_cast<size_t>(n);
+        if (is_of_client_) net_.memory().on_received(*this, static_cast<size_t>(n));
         full_receive_ = static_cast<size_t>(n) == room;
         long_receive_ = full_receive_ || static_cast<size_t>(n) >= kLongReceiveBytes;
         // A short receive emptied the queue; whatever comes later is a new event. Only an end of
@@ -326,6 +334,7 @@ void Socket::flush() {
         sealed_.clear();
         return out_.clear();
     }
+    if (is_of_client_) net_.memory().count(*this);
     if (blocked_) return;
     if (unsent() > port::kHighOutputMark) above_high_ = true;
     if (tls_) seal();
@@ -359,6 +368,7 @@ void Socket::flush() {
     const auto sent = static_cast<size_t>(n);
     net_.shard().counts().sent_bytes += sent;
     network.consume(sent);
+    if (is_of_client_) net_.memory().on_sent(*this, sent);
     if (sent < offered) {
         blocked_ = true;
     } else if (unsent() > 0) {
@@ -420,6 +430,7 @@ void Socket::close_descriptor() {
     if (token_ != 0) net_.shard().poller().remove(std::exchange(token_, 0), fd_.get());
     fd_.reset();
     stage_ = Stage::Closed;
+    net_.memory().forget(*this);
     rest_ = {};
     if (handshake_timer_) net_.shard().timers().cancel(std::exchange(handshake_timer_, {}));
     if (linger_timer_) net_.shard().timers().cancel(std::exchange(linger_timer_, {}));

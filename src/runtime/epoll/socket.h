@@ -17,6 +17,7 @@
 #include "base/check.h"
 #include "port/net.h"
 #include "port/shard.h"
+#include "runtime/epoll/client_memory.h"
 #include "runtime/epoll/poller.h"
 #include "runtime/epoll/system.h"
 #include "runtime/epoll/tls/tls.h"
@@ -156,7 +157,7 @@ public:
     // Bytes came from the other side, read or not.
     bool spoke() const { return spoke_ || readable_; }
     // Only a client's connection waits for its turn to stream. A node's link never does.
-    void mark_as_client(const port::Address& listening);
+    void mark_as_client(const port::Address& listening, ClientKind kind);
     std::unique_ptr<port::Connection> admit(Count count);
     void refuse(std::string_view text);
     // As much as leaves at once; what has come is thrown away, since it would make a reset of the
@@ -173,6 +174,7 @@ public:
     void fail(Error why);
 
 private:
+    friend class ClientMemory;
     friend class Handle;
     class Handle;
     enum class Stage : unsigned char {
@@ -202,6 +204,7 @@ private:
     void on_ready(uint32_t events) override;
     void call_again();
     void advance();
+    void read();
     void receive_in_turn();
     void receive();
     void receive_into_rest();
@@ -221,7 +224,7 @@ private:
     // For the handle.
     void start(port::ConnectionHandler& handler);
     Chain& out() {
-        if (!dirty_ && !blocked_) mark_dirty();
+        if (!dirty_) mark_dirty();
         return out_;
     }
     void mark_dirty();
@@ -260,7 +263,8 @@ private:
     size_t wanted_ = 0;
     std::optional<Error> failure_;
     port::TimerId linger_timer_;
-    size_t discarded_ = 0;  // input, in this round of lingering
+    size_t discarded_ = 0;       // input, in this round of lingering
+    ClientMemory::Claim claim_;  // of a client
     Remainder rest_;
     Chain out_;
     std::unique_ptr<TlsSession> tls_;  // null: plain
