@@ -21,3 +21,8 @@ def allocated_bytes(directory: str | pathlib.Path) -> int:
             with contextlib.suppress(FileNotFoundError):  # a node deletes files all the time
                 total += 512 * pathlib.Path(parent, name).stat().st_blocks
     return total
+
+
+def peak_memory_bytes(pid: int) -> int:
+    status = pathlib.Path(f"/proc/{pid}/status").read_text()
+    return int(status.split("VmHWM:")[1].split()[0]) * 1024

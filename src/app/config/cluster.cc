@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "app/config/contradictions.h"
+#include "app/config/shares.h"
 
 namespace asterias::config {
 namespace {
@@ -50,6 +51,7 @@ Loaded at_start(Loaded loaded, const catalogue::ClusterSettings& settings) {
             std::ignore = set(row, loaded.settings, get(row, {}));
             origin_of(loaded, row) = {};
         }
+    fit_to_memory(loaded);
     // Twice, because a value may need one that comes later.
     for (int pass = 0; pass < 2; ++pass)
         for (const auto& [name, value] : settings) {

@@ -166,8 +166,8 @@ TEST(Config, ContradictionsNameBothAsTheOperatorSaidThem) {
               "default), so working connections would be closed. Raise the first, or lower the "
               "second.\n");
     EXPECT_EQ(problems(of_file("cache = \"1MiB\"\n")),
-              "n.toml:1: cache 1MiB is too small. Set at least 32MiB, or 0 for a quarter of the "
-              "memory that the process may use.\n");
+              "n.toml:1: cache 1MiB is too small. Set at least 32MiB, or 0 for up to a quarter "
+              "of the setting memory.\n");
     EXPECT_EQ(problems(of_file("cache = 0\n")), "");
     EXPECT_EQ(problems(of_file("replace = 3\n")),
               "n.toml:1: replace takes the place of a node in a cluster. Name another node of it "

@@ -228,8 +228,12 @@ private:
         const auto& s = settings_;
         if (s.cache > 0 && s.cache < kCacheBytesLeast)
             find({"cache"}, with_value("cache") +
-                                " is too small. Set at least 32MiB, or 0 for a quarter of the "
-                                "memory that the process may use.");
+                                " is too small. Set at least 32MiB, or 0 "
+                                "for up to a quarter of the setting memory.");
+        if (s.memory > 0 && s.memory < kMemoryBytesLeast)
+            find({"memory"}, with_value("memory") +
+                                 " is too small. Set at least 256MiB, or 0 "
+                                 "for the memory of the container or machine.");
         holds("inflight-bytes-max", s.gateway.inflight_bytes_max, "value-bytes-max",
               s.gateway.value_bytes_max);
         holds("replies-bytes-max", s.gateway.replies_bytes_max, "value-bytes-max",

@@ -5,6 +5,7 @@
 #include "app/config/cluster.h"
 #include "app/config/contradictions.h"
 #include "app/config/nearest.h"
+#include "app/config/shares.h"
 #include "app/config/toml_internal.h"
 #include "base/check.h"
 
@@ -47,9 +48,11 @@ public:
             if (meant_.contains(row.name) && loaded_.origins[i].source == Source::Default)
                 doubt(row.name);
         }
-        const auto shards = static_cast<size_t>(find_row("shards") - rows().data());
-        if (said_.default_shards && loaded_.origins[shards].source == Source::Default)
-            loaded_.settings.shards = said_.default_shards(loaded_.settings.data);
+        Settings& settings = loaded_.settings;
+        if (said_.machine_memory) settings.machine_memory = said_.machine_memory;
+        if (said_.default_shards && !loaded_.is_given("shards"))
+            settings.shards = said_.default_shards(settings.data, memory_of(settings));
+        fit_to_memory(loaded_);
         loaded_.settings.secure = said_.is_secure && said_.is_secure(loaded_.settings);
         loaded_.settings.stores_users = said_.stores_users && said_.stores_users(loaded_.settings);
         return std::move(loaded_);
@@ -322,6 +325,7 @@ std::string document() {
         "  all text settings, and the settings under Node except `cache` and `memtable-mib`.\n"
         "- `asterias check-config FILE` lists the errors in a settings file. `asterias config`\n"
         "  shows the value of each setting, and where that value comes from.\n"
+        "- On a node with little memory, [some defaults are lower](../operate/memory.md).\n"
         "- Sizes are written like `64KiB`, `16MiB` or `1GiB`, or as a number of bytes. Times are\n"
         "  written like `300ms`, `5s`, `2min` or `1h`.\n"
         "- A node reloads the settings marked *SIGHUP* when it receives that signal. Only a\n"

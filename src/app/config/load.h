@@ -31,7 +31,9 @@ struct Said {
     // For Settings::secure, by what the data directory holds. Empty function: no.
     std::function<bool(const Settings&)> is_secure;
     std::function<bool(const Settings&)> stores_users;  // the same for Settings::stores_users
-    std::function<uint32_t(const std::string& data)> default_shards;  // empty: that of Settings
+    // Empty: that of Settings.
+    std::function<uint32_t(const std::string& data, uint64_t memory)> default_shards;
+    uint64_t machine_memory = 0;  // or 0 if it is not known
 };
 
 enum class Source : unsigned char { Default, Cluster, File, Environment, Flag };
@@ -51,6 +53,11 @@ struct Loaded {
     // The settings of the cluster (cluster.h), and why this node does not use some of them.
     catalogue::ClusterSettings cluster;
     std::map<std::string, std::string> unused;
+
+    bool is_given(std::string_view name) const {
+        return origins[static_cast<size_t>(find_row(name) - rows().data())].source !=
+               Source::Default;
+    }
 };
 
 // Every problem is found that can be found at once: lines that do not parse, keys that nobody

@@ -23,6 +23,7 @@
 namespace asterias::config {
 
 inline constexpr uint16_t kUsualPeerPort = 7400;
+inline constexpr uint64_t kMemoryBytesLeast = uint64_t{256} * 1024 * 1024;
 inline constexpr uint64_t kCacheBytesLeast = 32 * 1024 * 1024;
 
 // One node, as it will be. Addresses are made of `host` and the ports.
@@ -39,8 +40,10 @@ struct Settings : edge::DoorSettings {
     std::string name;  // stands in log lines
     std::string log_level = "info";
     std::string log_format = "human";
-    uint32_t memtable_mib = 32;  // engine write buffer
-    uint64_t cache = 0;          // of the engine; 0: a part of what the process may use
+    uint64_t memory = 0;                          // or 0 for machine_memory
+    uint64_t machine_memory = uint64_t{1} << 40;  // not a row: what the process may use
+    uint32_t memtable_mib = 32;                   // engine write buffer
+    uint64_t cache = 0;                           // of the engine; 0: a part of the memory
     bool salvage = false;
     bool insecure = false;
     bool private_network = false;

@@ -161,6 +161,7 @@ std::string read_all(const ConfigOptions& options, config::Said& said) {
     said.is_secure = is_secure;
     said.stores_users = stores_users;
     said.default_shards = default_shards;
+    said.machine_memory = memory_allowed();
     if (options.file.empty()) return "";
     const std::string trouble = read_file(options.file, said);
     return trouble.empty() ? "" : "--config " + trouble;
@@ -240,6 +241,7 @@ int run_check_config(const ConfigOptions& options) {
     said.is_secure = is_secure;
     said.stores_users = stores_users;
     said.default_shards = default_shards;
+    said.machine_memory = memory_allowed();
     config::Loaded loaded;
     if (const std::string trouble = read_file(file, said); !trouble.empty())
         loaded.problems.push_back(trouble);

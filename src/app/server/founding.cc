@@ -246,7 +246,7 @@ int run_init(InitOptions options) {
                            "a standby has the keyspaces, the users and the certificate authority "
                            "of its primary, so leave out --keyspace, --profile, --ca-cert and "
                            "--ca-key");
-    if (options.shards == 0) options.shards = default_shards(options.data);
+    if (options.shards == 0) options.shards = default_shards(options.data, memory_allowed());
     if (const auto why = disk_too_small(options.data, disk_capacity(options.data)); !why.empty())
         return caller.fail(kRefused, why);
     std::optional<SecureFounding> secure;

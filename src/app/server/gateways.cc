@@ -473,6 +473,9 @@ Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
     how.certificates = std::move(acceptor.certificates);
     how.asks_for_no_certificate = acceptor.serves_sites;
     how.of_clients = true;
+    const auto is_port = [&address](uint16_t port) { return port != 0 && port == address.port; };
+    if (is_port(parts_.settings.s3.address.port)) how.kind = runtime::ClientKind::Transfers;
+    if (is_port(parts_.settings.http_port)) how.kind = runtime::ClientKind::Probes;
     how.preamble = preamble_for(parts_.settings, address.port);
     if (acceptor.connections_max == 0)
         how.connections_now_max = [spare = std::move(spare), closing = parts_.limits.closing] {

@@ -41,7 +41,7 @@ uint64_t descriptors_allowed() {
 ConnectionLimits connection_limits(const config::Settings& settings) {
     const size_t shards = settings.shards;
     const rlim_t wanted = 32768 * std::max<size_t>(shards, 2);
-    constexpr size_t kEngineFiles = 2048, kJournalFilesOfShard = 8;
+    constexpr size_t kEngineFiles = 2048, kJournalFilesOfShard = 8, kTablesLeast = 40;
     const size_t files_max = kEngineFiles + kJournalFilesOfShard * shards;
     rlimit files{};
     ::getrlimit(RLIMIT_NOFILE, &files);
@@ -51,7 +51,8 @@ ConnectionLimits connection_limits(const config::Settings& settings) {
         ::getrlimit(RLIMIT_NOFILE, &files);
     }
     const auto all = static_cast<size_t>(std::min(files.rlim_cur, wanted));
-    const size_t each = (all - std::min(all / 2, files_max)) / shards;
+    const size_t for_files = std::min(all / 2, files_max), each = (all - for_files) / shards;
+    const size_t for_engines = for_files - std::min(for_files, kJournalFilesOfShard * shards);
     const size_t handshakes = std::min(settings.tls_handshakes_max, each / 8 + 1);
     // A node without TLS keeps none free for them. If it is secured while it runs, they share.
     const size_t kept = settings.tls_cert.empty() && !settings.secure ? 1 : handshakes;
@@ -60,8 +61,13 @@ ConnectionLimits connection_limits(const config::Settings& settings) {
     // HTTP has what the Redis port leaves. The last eighth is for other nodes.
     const size_t left = std::max(each * 7 / 8, resp + kept + 2) - resp - kept;
     const size_t closing = std::min<size_t>(left / 2, 1024);
-    return {each,           resp,    handshakes,
-            left - closing, closing, std::min(settings.gateway.connections_max, resp * shards)};
+    return {each,
+            resp,
+            handshakes,
+            left - closing,
+            closing,
+            std::min(settings.gateway.connections_max, resp * shards),
+            std::max(for_engines / 2, kTablesLeast)};
 }
 
 // Else the first to hear of it would be the clients that are turned away.
@@ -100,6 +106,7 @@ void fit_to_disk(node::Options& options, uint64_t capacity, size_t shards) {
     options.replica_unwritten_bytes_max =
         std::min<size_t>(options.replica_unwritten_bytes_max, capacity / 160);
     options.stream_retained_bytes_max = std::min(options.stream_retained_bytes_max, capacity / 10);
+    options.log_budget.disk_bytes = capacity / 8;
     if (capacity >= kSmallDisk) return;
     options.journal_flush_bytes = std::min(options.journal_flush_bytes, capacity / 8);
     options.log_retained_bytes_max = std::min(options.log_retained_bytes_max, capacity / 16);
@@ -129,10 +136,10 @@ uint32_t shards_for(const Machine& machine) {
     return static_cast<uint32_t>(std::clamp<uint64_t>(least, 1, kDefaultShardsMax));
 }
 
-uint32_t default_shards(const std::string& directory) {
+uint32_t default_shards(const std::string& directory, uint64_t memory) {
     if (const auto identity = identity_in(directory)) return identity->shards;
     return shards_for({.cores = cores_allowed(read_system_file, cores_by_affinity()),
-                       .memory_bytes = memory_allowed(),
+                       .memory_bytes = memory,
                        .disk_bytes = disk_capacity(directory).value_or(UINT64_MAX),
                        .descriptors = descriptors_allowed()});
 }

@@ -24,6 +24,7 @@ struct ConnectionLimits {
     size_t http = 0;        // per shard
     size_t closing = 0;     // of HTTP, beside `http`
     size_t clients = 0;     // of the Redis port, for the node: maxclients, or `resp` of all shards
+    size_t tables = 0;  // that the main engine keeps open; the bulk engine has 5/8 as many files
 };
 
 // The limit to which the process may raise its descriptors.
@@ -56,6 +57,6 @@ struct Machine {
 uint32_t shards_for(const Machine& machine);
 
 // A directory keeps its number, and a new one gets that of this machine.
-uint32_t default_shards(const std::string& directory);
+uint32_t default_shards(const std::string& directory, uint64_t memory);
 
 }  // namespace asterias::app

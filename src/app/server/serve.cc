@@ -9,7 +9,7 @@
 
 #include "app/config/cluster.h"
 #include "app/config/contradictions.h"
-#include "app/config/memory.h"
+#include "app/config/shares.h"
 #include "app/server/configure.h"
 #include "app/server/cut_links.h"
 #include "app/server/founding.h"
@@ -121,9 +121,16 @@ public:
         node_options.damage = restart_.damage();
         if (const auto capacity = disk_capacity(options.data))
             fit_to_disk(node_options, *capacity, options.shards);
-        const uint64_t cache = options.cache > 0 ? options.cache : default_cache(memory_allowed());
-        node_options.leader_cache_bytes = cache / 2;
-        auto engine = [this, cache](std::string directory, node::EngineWanted wanted) {
+        if (loaded.is_given("log-retained-bytes-max")) {
+            node_options.log_budget.disk_bytes = UINT64_MAX;
+            node_options.log_budget.entries = 0;
+        }
+        const config::Shares shares = config::shares_of(loaded);
+        node_options.leader_cache_bytes = shares.cache / 2;
+        registry
+            .gauge("asterias_memory_bytes_max", "Memory that the node may use (setting memory).")
+            .set(static_cast<int64_t>(config::memory_of(options)));
+        auto engine = [this, shares, limits](std::string directory, node::EngineWanted wanted) {
             Result<std::unique_ptr<port::Engine>> opened;
             std::error_code error;
             if (wanted == node::EngineWanted::BulkIfThere &&
@@ -133,13 +140,16 @@ public:
             rocks.directory = std::move(directory);
             rocks.log = log_;
             rocks.write_buffer_bytes = size_t{options_.memtable_mib} << 20;
-            rocks.block_cache_bytes = cache - cache / 2;
+            rocks.block_cache_bytes = shares.cache / 2;
+            rocks.staged_file_bytes = std::min(rocks.staged_file_bytes, shares.staged_file);
+            rocks.open_files_max = static_cast<uint32_t>(limits.tables);
             rocks.compacts = !options_.salvage;
             rocks.on_damage = [this](const Error& error) { end_damaged(error); };
             rocks.gate = &runtime_.disk_gate();
             engine::fit_threads(rocks, static_cast<uint32_t>(runtime_.shard_count()));
             if (wanted != node::EngineWanted::Main) {
                 rocks = engine::for_bulk(std::move(rocks));
+                rocks.block_cache_bytes = std::min(rocks.block_cache_bytes, shares.bulk_cache);
                 rocks.packs = {.stream_of = pack_stream_of,
                                .writers = static_cast<uint32_t>(runtime_.shard_count())};
             }
@@ -485,6 +495,10 @@ static int serve_once(const ConfigOptions& given) {
     runtime_options.blocking_threads = options.shards;
     const ConnectionLimits limits = connection_limits(options);
     runtime_options.max_connections = limits.all;
+    runtime_options.client_bytes_max = config::shares_of(loaded).clients;
+    runtime_options.is_memory_short = [most = config::memory_of(options) / 4 * 3] {
+        return describe_process().memory > most;
+    };
     runtime_options.tls_handshake_timeout = options.tls_handshake_timeout;
     runtime_options.tls_handshakes_max = limits.handshakes;
     runtime_options.peers = std::make_shared<runtime::PeerTls>();

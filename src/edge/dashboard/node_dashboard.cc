@@ -116,12 +116,20 @@ void NodeDashboard::count_machine(Counts& counts) {
         node_.cluster().access().scope().spawn("dashboard.disk", measure_disk());
     const ProcessFacts process = process_();
     counts.protocols = count_protocols(registry_, process.doors);
+    const auto sum = [this](const char* name) {
+        return static_cast<uint64_t>(registry_.sum(name));
+    };
     counts.machine = {.version = process.version,
                       .uptime_ms = millis(home_.shard().clock().now() - started_),
                       .memory_bytes = process.memory_bytes,
                       .machine_memory_bytes = process.machine_memory_bytes,
                       .disk_bytes = disk_.total,
-                      .disk_free_bytes = disk_.available};
+                      .disk_free_bytes = disk_.available,
+                      .memory_bytes_max = sum("asterias_memory_bytes_max"),
+                      .cache_bytes = node_.cache_use().bytes,
+                      .log_memory_bytes = sum("asterias_log_memory_bytes"),
+                      .client_bytes = sum("asterias_net_client_bytes"),
+                      .waiting_clients = sum("asterias_net_memory_waiting_clients")};
 }
 
 port::Task<> NodeDashboard::measure_disk() {

@@ -31,7 +31,10 @@ struct Machine {
     uint64_t uptime_ms = 0;
     uint64_t memory_bytes = 0, machine_memory_bytes = 0;
     uint64_t disk_bytes = 0, disk_free_bytes = 0;  // of the file system with the data
-    JSON_FIELDS(version, uptime_ms, memory_bytes, machine_memory_bytes, disk_bytes, disk_free_bytes)
+    uint64_t memory_bytes_max = 0, cache_bytes = 0, log_memory_bytes = 0, client_bytes = 0;
+    uint64_t waiting_clients = 0;
+    JSON_FIELDS(version, uptime_ms, memory_bytes, machine_memory_bytes, disk_bytes, disk_free_bytes,
+                memory_bytes_max, cache_bytes, log_memory_bytes, client_bytes, waiting_clients)
 };
 
 // The node of the primary of each PostgreSQL server, or 0 if the server has none.

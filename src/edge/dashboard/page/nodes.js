@@ -7,7 +7,7 @@ import { sumOf } from "./protocols.js";
 import { href } from "./route.js";
 import { may } from "./session.js";
 import { live } from "./stream.js";
-import { diskPercent, versionOf } from "./vitals.js";
+import { diskPercent, memoryText, versionOf } from "./vitals.js";
 
 const RING_MAX = 7; // more nodes are drawn as tiles
 
@@ -187,7 +187,7 @@ export function nodesPage() {
     Disk: reported((node) =>
       node.disk_bytes ? `${diskPercent(node)} %, ${size(node.disk_free_bytes)} free` : "–",
     ),
-    Memory: reported((node) => `${size(node.memory_bytes)} of ${size(node.machine_memory_bytes)}`),
+    Memory: reported(memoryText),
     Redis: (node) => h("code", node.redis),
     Dashboard: (node) => (node.http ? linkTo(node, h("code", node.http)) : "–"),
     ...(may("operate") && { Actions: drainButton }),
@@ -202,6 +202,16 @@ export function nodesPage() {
     Gap: measured(millis, "gap_ms"),
     "Cannot reach": (node) => node.unreached.join(", ") || "–",
   };
+  const budgeted = (cell) => reported((node) => (node.memory_bytes_max ? cell(node) : "–"));
+  const counted = (node) => node.cache_bytes + node.log_memory_bytes + node.client_bytes;
+  const memory = {
+    Node: columns.Node,
+    Cache: budgeted((node) => size(node.cache_bytes)),
+    Logs: budgeted((node) => size(node.log_memory_bytes)),
+    Clients: budgeted((node) => size(node.client_bytes)),
+    "Engines and the rest": budgeted((n) => size(Math.max(n.memory_bytes - counted(n), 0))),
+    "Waiting clients": budgeted((node) => count(node.waiting_clients)),
+  };
   const tableOf = (label, cells) =>
     table(
       label,
@@ -212,6 +222,7 @@ export function nodesPage() {
     heading("Nodes", "Any node accepts any command, and forwards it to the keyspace's leader."),
     card(plural(nodes.length, "node"), null, tableOf("Nodes", columns)),
     card("Traffic", null, tableOf("Traffic of each node", work)),
+    card("Memory", null, tableOf("Memory of each node", memory)),
     copiesCard(live.sample),
   ];
 }

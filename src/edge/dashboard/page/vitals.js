@@ -9,6 +9,8 @@ const backups = new Source(() => glance("admin/backup"), 15e3);
 
 // An earlier version reports no machine.
 export const versionOf = (node) => node.version || (node.health === "up" ? "earlier" : "");
+export const memoryText = (node) =>
+  `${size(node.memory_bytes)} of ${size(node.memory_bytes_max || node.machine_memory_bytes)}`;
 export const diskPercent = (node) =>
   Math.round(100 * (1 - node.disk_free_bytes / node.disk_bytes)) || 0;
 
@@ -37,8 +39,7 @@ function memory(nodes) {
   const node = highest(nodes, (one) => one.memory_bytes);
   if (!node?.memory_bytes) return vital("#nodes", "Memory", "–", "No node has reported it.");
   const sum = nodes.reduce((bytes, one) => bytes + one.memory_bytes, 0);
-  const most = `${size(node.memory_bytes)} of ${size(node.machine_memory_bytes)}`;
-  return vital("#nodes", "Memory", size(sum), `${most} on node ${node.node}`);
+  return vital("#nodes", "Memory", size(sum), `${memoryText(node)} on node ${node.node}`);
 }
 
 function versions(nodes) {

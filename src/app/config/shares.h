@@ -1,0 +1,21 @@
+// app/config/shares.h: how a node divides its memory (docs/operate/memory.md). Pure.
+#pragma once
+
+#include <cstdint>
+
+#include "app/config/load.h"
+
+namespace asterias::config {
+
+uint64_t memory_of(const Settings& settings);
+
+// Lowers the sizes that nobody has set to their shares of the memory.
+void fit_to_memory(Loaded& loaded);
+
+// The shares of the whole node that the settings do not show, in bytes.
+struct Shares {
+    uint64_t cache, bulk_cache, clients, staged_file;
+};
+Shares shares_of(const Loaded& loaded);
+
+}  // namespace asterias::config

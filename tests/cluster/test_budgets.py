@@ -1,0 +1,106 @@
+"""A node has one budget for its memory, and one for its logs."""
+import contextlib
+import json
+import os
+import socket
+
+import pytest
+from _cluster import PATIENT, fetch, run
+from _resp import encode
+from _tap import PATIENCE, poll
+from _usage import MIB, peak_memory_bytes
+
+VALUE = os.urandom(MIB)
+WAITING = "asterias_net_memory_waiting_clients"
+
+
+def settings(*options) -> dict[str, str]:
+    told = json.loads(run("config", "--json", *options, code=0).stdout)["settings"]
+    return {name: setting["value"] for name, setting in told.items()}
+
+
+def test_sizes_follow_the_memory_unless_they_are_given():
+    small = settings("--memory", "512MiB")
+    assert (small["shards"], small["memtable-mib"]) == ("1", "8")
+    assert small["replies-bytes-max"] == "32MiB"
+    assert settings("--memory", "512MiB", "--shards", "2")["replies-bytes-max"] == "16MiB"
+    assert settings("--memory", "512MiB", "--memtable-mib", "32")["memtable-mib"] == "32"
+    assert settings("--memory", "64GiB", "--shards", "2")["replies-bytes-max"] == "256MiB"
+    assert "at least 256MiB" in run("config", "--memory", "100MiB", code=2).stderr
+
+
+@pytest.mark.cluster(nodes=1, shards=2, options=["--memory", "256MiB", *PATIENT])
+def test_clients_that_do_not_read_make_only_new_clients_wait(node):
+    large = 6 * VALUE
+    node.call("SET", "large", large)
+    with contextlib.ExitStack() as stack:
+        established = stack.enter_context(node.resp_client(PATIENCE))
+        for _ in range(10):
+            established.call("INCR", "count")
+        deaf = [stack.enter_context(socket.create_connection(node.resp)) for _ in range(200)]
+        for link in deaf:
+            link.sendall(encode("GET", "large"))
+        poll(lambda: node.metric(WAITING) > 100, PATIENCE, "clients that wait")
+        assert established.call("INCR", "count") == 11
+        assert established.call("GET", "large") == large
+        fetch(node.http, "/readyz")
+        assert node.metric(WAITING) > 0
+        late = stack.enter_context(node.resp_client(PATIENCE))
+        late.send(encode("GET", "large"))
+        for link in deaf:
+            link.close()
+        assert late.reply() == large
+    poll(lambda: node.metric("asterias_net_client_bytes") == 0, PATIENCE, "the memory's return")
+    assert node.metric(WAITING) == 0
+
+
+def write(cluster, mib: int, keys: int) -> None:
+    with cluster.leader().resp_client(PATIENCE) as client:
+        for number in range(mib):
+            client.call("SET", f"key:{number % keys}", VALUE)
+
+
+def catch_up(cluster, node) -> float:
+    """Returns the number of snapshots that the node has needed."""
+
+    def applied(one) -> int:
+        groups = one.status(PATIENCE)["groups"]
+        return next(g["applied"] for g in groups if g["keyspace"] == "default")
+
+    goal = applied(cluster.leader())
+    cluster.revive(node)
+    poll(lambda: applied(node) >= goal, PATIENCE, f"{node} catching up")
+    return node.metric("asterias_group_snapshots_installed_total")
+
+
+@pytest.mark.cluster(options=["--log-retained-bytes-max", "1GiB", "--memtable-mib", "4", *PATIENT])
+def test_a_start_does_not_load_the_log_that_is_kept_for_a_peer(cluster):
+    absent, restarted = cluster.followers()
+    absent.kill()
+    write(cluster, 200, keys=200)
+    for shards in ("1", "2"):
+        restarted.options = ["--shards", shards, *restarted.options[2:]]
+        cluster.restart(restarted)
+        assert peak_memory_bytes(restarted.process.pid) < 200 * MIB
+    cluster.restart(*cluster.running())
+    assert catch_up(cluster, absent) == 0
+
+
+@pytest.mark.cluster(options=PATIENT)
+def test_a_log_is_kept_while_it_is_cheaper_than_a_snapshot(cluster):
+    write(cluster, 150, keys=150)
+    absent = cluster.followers()[0]
+    absent.kill()
+    write(cluster, 100, keys=150)
+    cluster.restart(*cluster.running())
+    assert catch_up(cluster, absent) == 0
+
+
+@pytest.mark.cluster(options=PATIENT)
+def test_a_log_that_exceeds_its_data_is_shortened(cluster):
+    absent = cluster.followers()[0]
+    absent.kill()
+    write(cluster, 80, keys=2)
+    for node in cluster.running():
+        poll(lambda at=node: at.metric("asterias_log_bytes") < 65 * MIB, PATIENCE, "a shorter log")
+    assert catch_up(cluster, absent) == 1
