@@ -10,6 +10,7 @@ from _resp import encode
 from _tap import PATIENCE, poll
 from _usage import MIB, peak_memory_bytes
 
+pytestmark = pytest.mark.long
 VALUE = os.urandom(MIB)
 WAITING = "asterias_net_memory_waiting_clients"
 
