@@ -117,6 +117,8 @@ constexpr Planted kPlanted[] = {
     {"raft_quiet_ignores_silence", "idle"},
     {"liveness_never_adapts", "overload"},
     {"sim_door_impatient", "basic"},  // judges the demand that a healed cluster serves
+    {"replica_pull_compares_only_keys", "topics_values"},
+    {"replica_unreadable_value_is_absent", "files_values"},
     {"replica_fence_not_checked", "keyspaces"},
     {"replica_fence_not_in_snapshot", "keyspaces"},
     {"node_move_leaves_a_key", "keyspaces"},
@@ -161,9 +163,8 @@ constexpr const char* kExplored[] = {
 
 // The simulator has no packs, so the tests of the real engine find these (./dev soak mutants).
 constexpr const char* kInPacks[] = {
-    "engine_manifest_before_pack_sync",
-    "engine_pack_freed_before_durable",
-    "engine_pack_freed_under_view",
+    "engine_manifest_before_pack_sync", "engine_pack_freed_before_durable",
+    "engine_pack_freed_under_link",     "engine_pack_freed_under_view",
     "engine_pack_swap_unchecked",
 };
 

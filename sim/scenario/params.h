@@ -36,8 +36,8 @@ inline constexpr std::string_view kPartitionWords[] = {
     "random", "majority", "isolate", "leader", "oneway", "bridge", "flap", "swizzle", "any"};
 inline constexpr std::string_view kCrashWords[] = {"one", "minority", "all", "leader", "random"};
 inline constexpr std::string_view kPauseWords[] = {"one", "minority", "leader"};
-inline constexpr std::string_view kRotWords[] = {"record", "journal", "recent",
-                                                 "engine", "write",   "any"};
+inline constexpr std::string_view kRotWords[] = {"record", "value", "journal", "recent",
+                                                 "engine", "write", "any"};
 inline constexpr std::string_view kDirectoryWords[] = {"twin", "lost", "old", "copied"};
 inline constexpr std::string_view kMemberWords[] = {
     "add", "remove", "replace", "transfer", "again", "undo", "leader", "witness", "any"};

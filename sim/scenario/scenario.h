@@ -239,7 +239,8 @@ struct RotFault {
                                // those before the last few batches; engine: blocks read back
                                // damaged; write: a write is lost or lands elsewhere, and the node
                                // dies when others have followed; any: one of these, per event;
-                               // record: a record appears in the engine, and repair is on
+                               // record: a record appears in the engine, and repair is on;
+                               // value: batches and chunks read back damaged
     Times every{seconds(10), seconds(30)};
     Chances share{1, 1};  // of the seeds in which it would be on: such a node is missed
     bool operator==(const RotFault&) const = default;

@@ -144,7 +144,7 @@ public:
         if (schedule_.doomed.empty()) return;
         repeat(FaultKind::Rot, f.every, kNoLength, prng, [&](FaultEvent event) {
             event.victims = schedule_.doomed;
-            event.what = any_of(Words(kRotWords).subspan(1), f.mode, prng);
+            event.what = any_of(Words(kRotWords).subspan(2), f.mode, prng);
             schedule_.events.push_back(std::move(event));
         });
     }

@@ -402,10 +402,14 @@ std::string Cluster::settled(const std::vector<uint32_t>& nodes) const {
     }
     // Replicas delete by themselves what has lost its key; the log says no more than what that is.
     for (const uint32_t i : nodes)
-        for (const ContentView& view : process(i)->contents())
+        for (const ContentView& view : process(i)->contents()) {
+            if (view.lacks_value)
+                return "group " + to_string(view.group) + ": " + machines_[i]->name +
+                       " has not repaired a value";
             if (view.torn > 0 && !view.witness)
                 return "group " + to_string(view.group) + ": " + machines_[i]->name + " holds " +
                        std::to_string(view.torn) + " collections without their key or elements";
+        }
     return {};
 }
 
@@ -434,6 +438,7 @@ void Cluster::compare_contents(const std::vector<uint32_t>& nodes) {
                                         std::to_string(view.keys) + " keys");
                 continue;
             }
+            CHECK(!view.lacks_value, "a run compares only when all values are repaired");
             if (!view.misplaced.empty())
                 breaches_.push_back("group " + to_string(view.group) + ": " + machines_[i]->name +
                                     " holds " + view.misplaced + ", which is another group's");
@@ -472,6 +477,7 @@ void Cluster::add_stats(SeedStats& stats) const {
         for (const engine::MemCounts& e : {m->engines.main.counts(), m->engines.bulk.counts()}) {
             engines.stalls += e.stalls, engines.flush_failures += e.flush_failures;
             engines.damaged_reads += e.damaged_reads, engines.would_block += e.would_block;
+            engines.damaged_values += e.damaged_values;
             engines.full += e.full;
         }
     }
@@ -491,6 +497,7 @@ void Cluster::add_stats(SeedStats& stats) const {
         {"engine.full", engines.full},
         {"engine.would_block", engines.would_block},
         {"engine.damaged", engines.damaged_reads},
+        {"engine.value_damaged", engines.damaged_values},
     };
     if (const auto it = stats.sites.find("snapshot.installed"); it != stats.sites.end())
         stats.snapshots = it->second;

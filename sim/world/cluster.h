@@ -185,7 +185,8 @@ private:
         bool fated = false;           // a fault may yet do so
         bool lying = false;           // its disk was asked to lie about one write
         bool damaged_blocks = false;  // of its engine
-        uint64_t slow = 1;            // its disk is so much slower
+        bool damaged_values = false;
+        uint64_t slow = 1;  // its disk is so much slower
         bool no_files = false;
         std::optional<uint64_t> disk_room, engine_room, bulk_room;  // bytes; full then
         Harm next = Harm::None;  // to its directory when it is down

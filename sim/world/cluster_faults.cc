@@ -70,6 +70,7 @@ void Cluster::apply_disk(uint32_t i) {
     mem.would_block = sizes_.engine_would_block;
     if (t.engine_room) mem.capacity_bytes = *t.engine_room;
     if (t.damaged_blocks) mem.read_corrupt = kDamagedBlocks;
+    if (t.damaged_values) mem.value_rots = 0.1;
     if (faults_on_ && profile_.fault<DiskFault>()) mem.stall_begins = 0.002;
     if (const auto* engine = profile_.fault<EngineFault>(); engine && faults_on_) {
         mem.stall_begins = std::max(mem.stall_begins, engine->stall.low);

@@ -57,6 +57,11 @@ void Cluster::rot(const FaultEvent& event) {
             spoil(i);
             continue;
         }
+        if (event.what == "value") {
+            t.damaged_values = true;
+            apply_disk(i);
+            continue;
+        }
         if (event.what == "journal" || event.what == "recent") {
             const uint64_t within = event.what == "recent" ? kRecentBytes : UINT64_MAX;
             const std::string place = m.image.rot(std::string(kDirectory), prng_, within);

@@ -154,6 +154,7 @@ struct ContentView {
     std::string misplaced;  // a key that is another group's, by this node's catalogue
     // Collections whose elements have no key, or whose key has no elements.
     uint64_t torn = 0;
+    bool lacks_value = false;  // a batch or chunk is still to be repaired
 };
 
 // What a copy of a keyspace of the mode `ap` holds in its engine.

@@ -13,6 +13,7 @@
 #include "edge/http/door.h"
 #include "edge/site/link.h"
 #include "edge/site/route.h"
+#include "facet/all/packed_values.h"
 #include "facet/ap/key.h"
 #include "service/backup/service.h"
 #include "service/cluster/membership/replica_change.h"
@@ -55,6 +56,7 @@ RaftProcess::RaftProcess(Birth birth)
         engine::MemOptions mem;
         mem.prng = birth_.machine.prng.split();
         mem.flush_begins = birth_.sizes.engine_flush_begins;
+        if (!is_main) mem.stream_of = kv::pack_stream_of;
         auto opened = engine::open_mem(is_main ? images.main : images.bulk, mem);
         if (opened && is_main) engine_ = opened->get();
         return opened;
@@ -348,6 +350,11 @@ ContentView RaftProcess::content_of(port::EngineSnapshot& snapshot, GroupId grou
         const bool data = prefix == kv::data_prefix(keyspace) && group != kSystemGroup &&
                           !catalogue->ring_with(keyspace);
         auto found = snapshot.scan(prefix.view(), kv::after_prefix(prefix).view(), {});
+        if (!found && found.error().code == Errc::Unavailable) {
+            view.lacks_value = true;
+            ++view.keys;
+            continue;
+        }
         CHECK(found.has_value(), "a run turns damage off before it compares");
         for (const auto& kv : *found) {
             if (kv.key == replica::removed_key(group)) continue;

@@ -87,6 +87,7 @@ struct SitesOf {
     void operator()(const RotFault& f) const {
         const auto may = [&f](std::string_view mode) { return f.mode == mode || f.mode == "any"; };
         if (f.mode == "record") return add_sites(out, {"engine.spoiled", "repair.finished"});
+        if (f.mode == "value") return add_sites(out, {"engine.value_damaged"});
         if (may("journal") || may("recent")) add_sites(out, {"disk.bit_rot"});
         if (may("engine")) add_sites(out, {"engine.damaged"});
         if (may("write")) add_sites(out, {"disk.lost_write", "disk.misdirected"});

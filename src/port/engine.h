@@ -173,6 +173,8 @@ struct CacheUse {
     double hit_rate = 1;             // 0 to 1, over the last 100,000 reads or so
 };
 
+class ValueStore;
+
 class Engine {
 public:
     virtual ~Engine() = default;
@@ -192,6 +194,8 @@ public:
     virtual bool lacks_space() const { return false; }
     // Allows the engine to write files that the last release cannot read.
     virtual void release_formats() {}
+    // The large values by their names (values.h), or nullptr if the engine keeps none apart.
+    virtual ValueStore* values() { return nullptr; }
 
     using TryGet = std::variant<Bytes, Absent, WouldBlock, Error>;
     // From memory only; never blocks.

@@ -1,48 +1,131 @@
-"""Damage to the files of topics and files reaches no client, and is mended without a person."""
+"""Damage to the packs of topics and files costs only the damaged values."""
 import os
 import pathlib
+import random
 
 import pytest
-from _cli import asterias, finished
+from _cli import CHECK_FAILED, DONE, asterias, await_why, finished, told
 from _cluster import PATIENT
 from _damage import flip
+from _kafka import read_all, servers
 from _locks import surely
-from _tap import PATIENCE, SHORT_PATIENCE, poll
+from _packs import hand_over, packs_of, place_of
+from _tap import PATIENCE, poll
+from _topics import read, values
 
 MIB = 2**20
+RECORD_BYTES = 5000
+REPAIRED_BYTES = "asterias_repair_value_bytes_total"
 
 
 def tear(path):
     os.truncate(path, path.stat().st_size // 2)
 
 
-HARMS = [lambda path: flip(path, 1000), tear, pathlib.Path.unlink]
+def stop(cluster, *nodes):
+    poll(lambda: finished(cluster.nodes[0], "verify").returncode == DONE, PATIENCE, "equal copies")
+    for node in nodes:
+        assert node.terminate() == DONE
 
 
-def packs_of(node):
-    return sorted(pathlib.Path(node.data, "engine/bulk").glob("*.pack"))
+def append(node, count):
+    records = [random.Random(number).randbytes(RECORD_BYTES) for number in range(count)]
+    surely(node, "TOPIC.CREATE", "orders", "PARTITIONS", 1)
+    for record in records:
+        surely(node, "TOPIC.APPEND", "orders", record)
+    return records
 
 
-def chunks_of(node):
-    return sorted(path.read_bytes()[:MIB] for path in packs_of(node))
+def upload(node, name, mib):
+    content = random.Random(name).randbytes(mib * MIB)
+    surely(node, "FILE.CREATE", "b")
+    surely(node, "FILE.PUT", f"b/{name}", content)
+    return content
 
 
 @pytest.mark.long
-def test_a_flipped_a_torn_and_a_missing_pack_are_replaced(start_cluster):
+def test_a_flipped_a_torn_and_a_missing_pack_cost_one_chunk_each(start_cluster):
     cluster = start_cluster(options=PATIENT)
     healthy, victim, _ = cluster.nodes
-    content = os.urandom(3 * MIB)
-    chunks = sorted(content[at : at + MIB] for at in range(0, len(content), MIB))
-    surely(healthy, "FILE.CREATE", "b")
-    surely(healthy, "FILE.PUT", "b/file", content)
-    asterias(healthy, "verify")  # so every replica has applied everything
-    assert victim.terminate(SHORT_PATIENCE) == 0
-    for harm, path in zip(HARMS, packs_of(victim), strict=True):
+    content = upload(healthy, "file", 3)
+    stop(cluster, victim)
+    harms = [lambda path: flip(path, 1000), tear, pathlib.Path.unlink]
+    for harm, path in zip(harms, packs_of(victim), strict=True):
         harm(path)
     cluster.revive(victim)
 
+    poll(lambda: victim.metric(REPAIRED_BYTES) >= 2 * MIB, PATIENCE, "a repair without a reader")
+    await_why(healthy, DONE, "All is well")
+    mended = [one for one in told(healthy, "verify")["keyspaces"] if one["state"] != "equal"]
+    assert [(one["state"], one["faulty"]) for one in mended] == [("mended", [2])]
+    assert victim.metric("asterias_repair_values_total") == 3
+    assert not list(pathlib.Path(victim.data).glob("set-aside-*"))
+    for at in range(0, len(content), MIB):
+        assert place_of(victim, content[at : at + MIB])
     assert surely(victim, "FILE.GET", "b/file") == content
-    poll(lambda: finished(healthy, "verify").returncode == 0, PATIENCE, "equal replicas")
-    poll(lambda: chunks_of(victim) == chunks, PATIENCE, "whole packs")
-    assert surely(victim, "FILE.GET", "b/file") == content
-    cluster.expect_alive()
+
+
+@pytest.mark.long
+def test_a_hundred_damaged_places_on_all_nodes_reach_no_client(start_cluster):
+    cluster = start_cluster(kafka=True, options=[*PATIENT, "--balance", "off"])
+    records = append(cluster.nodes[0], 200)
+    stop(cluster, *cluster.nodes)
+    for number, record in enumerate(records[::4]):
+        for node in cluster.nodes:
+            if node.index != number % 3:
+                flip(*place_of(node, record))
+    cluster.revive(*cluster.nodes)
+
+    for node in cluster.nodes:
+        hand_over(cluster, "@topics.", node)
+        assert values(read(node, "orders", "COUNT", 100)) == records[:100]
+        messages = read_all({"bootstrap.servers": servers(node)}, "orders", 1)
+        assert [message.value() for message in messages] == records
+    moved = sum(node.metric(REPAIRED_BYTES) for node in cluster.nodes)
+    assert 100 * RECORD_BYTES <= moved <= 300 * RECORD_BYTES
+    await_why(cluster.nodes[0], DONE, "All is well")
+    assert {one["state"] for one in told(cluster.nodes[0], "verify")["keyspaces"]} == {"equal"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_value_that_no_replica_has_fails_alone_and_is_named(start_cluster, nodes):
+    cluster = start_cluster(nodes=nodes, options=PATIENT)
+    node = cluster.nodes[0]
+    records, lost, whole = append(node, 10), upload(node, "lost", 1), upload(node, "whole", 8)
+    stop(cluster, *cluster.nodes)
+    for each in cluster.nodes:
+        flip(*place_of(each, records[4]))
+        flip(*place_of(each, lost))
+    cluster.revive(*cluster.nodes)
+
+    assert values(read(node, "orders", "COUNT", 4)) == records[:4]
+    assert "damaged" in str(surely(node, "TOPIC.READ", "orders", "FROM", 4))
+    surely(node, "TOPIC.APPEND", "orders", "later")
+    assert values(read(node, "orders", "FROM", 5)) == [*records[5:], b"later"]
+    assert "damaged on all replicas" in str(surely(node, "FILE.GET", "b/lost"))
+    assert surely(node, "FILE.GET", "b/whole") == whole
+    await_why(node, CHECK_FAILED, "offset 4 in partition 0 of the topic orders", "b/lost")
+    report = told(node, "verify", code=CHECK_FAILED)["keyspaces"]
+    assert [one["state"] for one in report].count("faulty") == 2
+
+    surely(node, "TOPIC.DELETE", "orders")
+    poll(lambda: b"@topics" not in finished(node, "why").stdout, PATIENCE, "no such finding")
+
+
+def test_a_backup_fetches_what_its_leader_cannot_read(start_cluster, tmp_path):
+    cluster = start_cluster(options=[*PATIENT, "--balance", "off"])
+    node = cluster.nodes[0]
+    records = append(node, 3)
+    stop(cluster, node)
+    flip(*place_of(node, records[1]))
+    cluster.revive(node)
+    hand_over(cluster, "@topics.", node)
+    asterias(node, "backup", tmp_path / "backup")
+    assert node.metric(REPAIRED_BYTES) >= RECORD_BYTES
+
+
+def test_why_says_how_long_a_slow_scrub_takes(start_cluster):
+    node = start_cluster(nodes=1, options=["--scrub-rate", "1KiB", "--scrub-interval", "1h"]).nodes[0]
+    upload(node, "file", 8)
+    await_why(node, DONE, "a pass of the scrub takes about 3 hours", "scrub-rate to 1MiB")

@@ -141,7 +141,7 @@ def all_is_well(cluster):
     return asterias(cluster.nodes[0], "why").stdout
 
 
-def test_damaged_packs_cost_only_their_replicas_and_a_missing_one_is_noticed(cluster):
+def test_damaged_packs_cost_only_their_values_and_a_missing_one_is_noticed(cluster):
     first, second, third = cluster.nodes
     content = random.Random(1).randbytes(4 * 1024 * 1024)  # its chunks are in four keyspaces
     surely(first, "FILE.CREATE", "b")
@@ -158,8 +158,8 @@ def test_damaged_packs_cost_only_their_replicas_and_a_missing_one_is_noticed(clu
 
     assert third.terminate() == DONE
     packs(third)[0].unlink()
-    third.start()
-    poll(pathlib.Path(third.data, "set-aside-1").exists, PATIENCE, "the directory is set aside")
+    cluster.revive(third)
+    poll(lambda: third.metric("asterias_repair_values_total") == 1, PATIENCE, "the chunk is back")
     all_is_well(cluster)
     assert verify(first)[0] == DONE
     assert surely(third, "FILE.GET", "b/f") == content

@@ -1,5 +1,5 @@
 module(COLD
-       WARM ingress keys/keyring packed_values
+       WARM ingress keys/keyring
        DEPS base wire/limits wire/errors wire/json wire/admin port core/catalogue core/trust
             core/users proto/http runtime/epoll engine/rocks service/node/identity
             service/node/shard service/cluster service/node edge/shared edge/all edge/job edge/sql

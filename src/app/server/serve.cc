@@ -18,7 +18,6 @@
 #include "app/server/keys/key_files.h"
 #include "app/server/keys/keyring.h"
 #include "app/server/machine.h"
-#include "app/server/packed_values.h"
 #include "app/server/parameters.h"
 #include "app/server/process.h"
 #include "app/server/protection.h"
@@ -35,6 +34,7 @@
 #include "edge/http/first_shard.h"
 #include "edge/proxy/ingress/balancers.h"
 #include "engine/rocks/engine.h"
+#include "facet/all/packed_values.h"
 #include "runtime/epoll/cipher/aes_gcm.h"
 #include "runtime/epoll/runtime.h"
 #include "runtime/epoll/system.h"
@@ -150,7 +150,7 @@ public:
             if (wanted != node::EngineWanted::Main) {
                 rocks = engine::for_bulk(std::move(rocks));
                 rocks.block_cache_bytes = std::min(rocks.block_cache_bytes, shares.bulk_cache);
-                rocks.packs = {.stream_of = pack_stream_of,
+                rocks.packs = {.stream_of = kv::pack_stream_of,
                                .writers = static_cast<uint32_t>(runtime_.shard_count())};
             }
             if (wanted == node::EngineWanted::Bulk) return engine::open_rocks(rocks);

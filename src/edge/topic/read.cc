@@ -237,6 +237,8 @@ Result<> TopicRead::collect(const Share& share, const topic::Fetched::Item& fetc
     int64_t& offset = cursor_.at(share.partition);
     if (fetched.position.refusal == topic::Refusal::UnknownPartition)
         return std::unexpected(no_topic(topic_->name));
+    if (fetched.position.refusal == topic::Refusal::Unreadable)
+        return fail(Errc::Corrupt, "ERR " + std::string(describe(fetched.position.refusal)));
     if (follow_start(share.partition, fetched.position)) return {};
     TRY(check_offset(share.partition, offset, fetched.position));
     const auto consumed = topic::consume(fetched, offset, share.count);

@@ -5,6 +5,7 @@
 #include "engine/conformance/batches.h"
 #include "engine/conformance/model.h"
 #include "engine/conformance/test_shard.h"
+#include "port/values.h"
 
 namespace asterias::engine {
 namespace {
@@ -113,6 +114,13 @@ private:
     EngineSeq last_durable_;
     uint64_t marks_ = 0;
     bool damaged_ = false;
+    // Damage to a single value counts only if the engine has listed that value for the repair.
+    bool is_damage(const Error& error) const {
+        bool is_listed = false;
+        if (error.code == Errc::Unavailable && engine_->values())
+            engine_->values()->with_damaged([&](auto& all) { is_listed = !!all.find(error); });
+        return damaged_ && (error.code == Errc::Corrupt || is_listed);
+    }
     bool install_carried_writes_ = false;
     bool disk_was_full_ = false;  // since opening
     bool over_ = false;
@@ -234,7 +242,7 @@ void Sequence::check_key(std::string_view key) {
                   (found ? found->str() : "nothing"));
     };
     const auto report = [&](const Error& error) {
-        if (damaged_ && error.code == Errc::Corrupt) return saw(Seen::DamageReported);
+        if (is_damage(error)) return saw(Seen::DamageReported);
         wrong("read of " + std::string(key) + ": " + error.describe());
     };
     auto found = engine_->try_get(key);
@@ -274,7 +282,7 @@ void Sequence::check_heads() {
     const size_t bytes = prng_.below(60);
     const auto found = shard_.heads(*engine_, keys, bytes);
     if (!found) {
-        if (damaged_ && found.error().code == Errc::Corrupt) return saw(Seen::DamageReported);
+        if (is_damage(found.error())) return saw(Seen::DamageReported);
         return wrong("heads: " + found.error().describe());
     }
     expect(found->size() == keys.size(), "heads answers for each key");
@@ -322,7 +330,7 @@ State Sequence::whole(const Scan& scan) {
         const port::ScanLimit limit = random_limit();
         auto pairs = scan(from, limit);
         if (!pairs) {
-            if (damaged_ && pairs.error().code == Errc::Corrupt)
+            if (is_damage(pairs.error()))
                 saw(Seen::DamageReported);
             else
                 wrong("scan: " + pairs.error().describe());

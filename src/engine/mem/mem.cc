@@ -36,8 +36,10 @@ bool hits_damage(MemStore& store, Prng& prng, std::string_view key) {
 }
 
 Result<std::optional<Bytes>> read(MemStore& store, Prng& prng, std::string_view key) {
-    if (hits_damage(store, prng, key)) return std::unexpected(corrupt());
     auto it = store.map().find(key);
+    if (it != store.map().end() && is_named(store, key, it->second.bytes))
+        return TRY(read_named(store, prng, it->first, it->second.bytes));
+    if (hits_damage(store, prng, key)) return std::unexpected(corrupt());
     if (it == store.map().end()) return std::nullopt;
     return it->second.bytes;
 }
@@ -64,16 +66,17 @@ auto descending(const auto& part) {
 
 class MemSnapshot final : public port::EngineSnapshot {
 public:
-    MemSnapshot(std::shared_ptr<MemStore> store, Prng prng)
-        : store_(std::move(store)), prng_(prng) {
+    MemSnapshot(std::shared_ptr<MemStore> store, Prng prng, bool reads_values = true)
+        : store_(std::move(store)), prng_(prng), reads_values_(reads_values) {
         store_->open_view(&overlay_);
     }
     ~MemSnapshot() override { store_->close_view(&overlay_); }
 
     Result<std::optional<Bytes>> get(std::string_view key) override {
         auto it = overlay_.find(key);
-        if (it != overlay_.end()) return it->second;
-        return read(*store_, prng_, key);
+        if (it == overlay_.end()) return read(*store_, prng_, key);
+        if (!it->second || !is_named(*store_, key, *it->second)) return it->second;
+        return TRY(read_named(*store_, prng_, it->first, *it->second));
     }
 
     Result<std::vector<KeyValue>> scan(std::string_view from, std::string_view to,
@@ -96,20 +99,25 @@ private:
     Result<std::vector<KeyValue>> merge(Live live, Old old, Before before, ScanLimit limit) {
         std::vector<KeyValue> found;
         size_t bytes = 0;
-        const auto add = [&](const Bytes& key, const Bytes& value) {
+        const auto add = [&](const Bytes& key, Bytes value) -> Result<void> {
+            if (reads_values_ && limit.value_bytes > 0 && is_named(*store_, key.view(), value))
+                value = TRY(read_named(*store_, prng_, key, value));
             found.push_back({key, head_of(value, limit.value_bytes)});
             bytes += key.size() + found.back().value.size();
+            return {};
         };
         while (!limit.reached(found.size(), bytes) && !(live.empty() && old.empty())) {
             if (old.empty() || (!live.empty() && before(live.front().first, old.front().first))) {
                 const auto& [key, value] = live.front();
-                if (hits_damage(*store_, prng_, key.view())) return std::unexpected(corrupt());
-                add(key, value.bytes);
+                if (!is_named(*store_, key.view(), value.bytes) &&
+                    hits_damage(*store_, prng_, key.view()))
+                    return std::unexpected(corrupt());
+                TRY(add(key, value.bytes));
                 live.advance(1);
             } else {
                 const auto& [key, value] = old.front();
                 if (!live.empty() && live.front().first == key) live.advance(1);
-                if (value) add(key, *value);
+                if (value) TRY(add(key, *value));
                 old.advance(1);
             }
         }
@@ -118,6 +126,7 @@ private:
 
     std::shared_ptr<MemStore> store_;
     Prng prng_;
+    const bool reads_values_;
     MemStore::Overlay overlay_;
 };
 
@@ -146,6 +155,9 @@ public:
           prng_(options.prng),
           base_(store_->written()) {
         store_->owner = this;
+        store_->stream_of = options.stream_of;
+        store_->unreadable = {};
+        if (options.stream_of) values_ = make_values(*this, store_, Prng(prng_).split());
     }
     ~MemEngine() override {
         if (store_->owner == this) store_->owner = nullptr;
@@ -159,6 +171,7 @@ public:
     }
     EngineSeq written() const override { return seq(store_->written()); }
     bool lacks_space() const override { return lacks_space_; }
+    port::ValueStore* values() override { return values_.get(); }
     void request_flush() override {
         check_open();
         begin_flush();
@@ -295,6 +308,7 @@ private:
     const MemOptions options_;
     mutable Prng prng_;
     const Position base_;
+    std::unique_ptr<port::ValueStore> values_;
     uint32_t stalled_writes_left_ = 0;
     bool lacks_space_ = false;  // the last write that was not stalled did not fit
     // Polling durable() lets time pass for the flush in flight.
@@ -345,7 +359,8 @@ Result<EngineSeq> MemEngine::write(const EngineBatch& batch) {
 
 port::Engine::TryGet MemEngine::try_get(std::string_view key) {
     check_open();
-    if (hits_damage(*store_, prng_, key)) return corrupt();
+    if (const auto value = read(*store_, prng_, key); !value)
+        return value.error().code == Errc::Corrupt ? TryGet(corrupt()) : port::WouldBlock{};
     auto it = store_->map().find(key);
     const bool in_memtable = it != store_->map().end() && !store_->flushed(it->second);
     // What was warmed may have left the memory again.
@@ -370,6 +385,7 @@ port::Engine::TryScan MemEngine::try_scan(std::string_view from, std::string_vie
     MemSnapshot now(store_, prng_.split());
     auto found = direction == port::Direction::Up ? now.scan(from, to, limit)
                                                   : now.scan_down(from, to, limit);
+    if (!found && found.error().code == Errc::Unavailable) return port::WouldBlock{};
     if (!found) return std::move(found.error());
     return std::move(*found);
 }
@@ -456,6 +472,10 @@ Result<std::unique_ptr<port::Staging>> MemEngine::stage(std::vector<port::Span> 
 }
 
 }  // namespace
+
+std::unique_ptr<port::EngineSnapshot> stored_rows(std::shared_ptr<MemStore> store, Prng prng) {
+    return std::make_unique<MemSnapshot>(std::move(store), prng, false);
+}
 
 MemImage::MemImage() : store_(std::make_shared<MemStore>()) {}
 MemImage::~MemImage() = default;

@@ -11,6 +11,7 @@
 //     all;
 //   - a block may turn out to be damaged: reads of its key then answer Corrupt until the key is
 //     written again or its span is installed anew; data not yet flushed is never damaged;
+//   - a value that has a name may turn out to be damaged, as port/values.h describes it;
 //   - a read of flushed data may not be in the cache: try_get and try_scan answer WouldBlock, get
 //     takes time;
 //   - it never leaves a hole, never serves an older value, never forgets what durable() covered.
@@ -38,6 +39,7 @@ struct MemFaults {
     double flush_fails = 0;          // per flush: a background error
     double install_fails = 0;        // per install
     double read_corrupt = 0;         // per read of flushed data: its block turns out damaged
+    double value_rots = 0;           // per read of a flushed value that has a name
     double would_block = 0;          // per try_get of flushed data, try_scan, and begin_write
     // Puts that would grow the stored bytes (keys and values) beyond this find the disk full; what
     // is staged counts.
@@ -47,7 +49,7 @@ struct MemFaults {
 // How often each of them happened, since the image was made.
 struct MemCounts {
     uint64_t stalls = 0, flush_failures = 0, install_failures = 0, damaged_reads = 0;
-    uint64_t would_block = 0, full = 0;
+    uint64_t would_block = 0, full = 0, damaged_values = 0;
 };
 
 struct MemOptions {
@@ -56,6 +58,8 @@ struct MemOptions {
     double flush_ends = 1.0 / 8;     // per call of write() or durable() while a flush is in flight
     Duration read_delay_min = microseconds(20);  // of get(), scan(), visit() and Staging
     Duration read_delay_max = microseconds(200);
+    // As PackRule::stream_of. With it, the engine offers values().
+    std::string_view (*stream_of)(std::string_view key) = nullptr;
 };
 
 class MemStore;

@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 #include "engine/mem/mem.h"
-#include "port/engine.h"
+#include "port/values.h"
 
 namespace asterias::engine {
 
@@ -87,6 +87,9 @@ public:
     MemCounts counts;
     Position flushing_to = 0;     // a flush is in flight while above durable()
     const void* owner = nullptr;  // the open engine
+    // These two belong to the open engine.
+    std::string_view (*stream_of)(std::string_view key) = nullptr;
+    port::DamagedValues unreadable;
 
 private:
     struct Preimage {
@@ -116,5 +119,13 @@ private:
     static constexpr size_t kWarmMax = 10'000;
     std::set<Bytes, BytesLess> warm_;
 };
+
+bool is_named(const MemStore& store, std::string_view key, const Bytes& stored);
+// Requires: is_named(). Errors: Unavailable.
+Result<Bytes> read_named(MemStore& store, Prng& prng, const Bytes& key, const Bytes& stored);
+// Returns a view whose scans do not call read_named().
+std::unique_ptr<port::EngineSnapshot> stored_rows(std::shared_ptr<MemStore> store, Prng prng);
+std::unique_ptr<port::ValueStore> make_values(port::Engine& engine, std::shared_ptr<MemStore> store,
+                                              Prng prng);
 
 }  // namespace asterias::engine

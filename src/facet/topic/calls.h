@@ -73,6 +73,7 @@ enum class Refusal : int16_t {
     StaleEpoch = 47,
     NoTransaction = 48,  // a transactional batch outside a transaction, or a plain one inside
     Busy = 51,           // an earlier transaction of the producer has no marker yet
+    Unreadable = 56,     // the batch at the offset is damaged, and no replica has sent it
     Keyless = 87,        // the topic is compacted, and a record has no key
 };
 // Returns an error message for users, without an error prefix.

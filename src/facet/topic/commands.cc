@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "core/collection/facet_store.h"
 #include "core/store/lease.h"
+#include "core/store/unreadable.h"
 #include "facet/topic/import.h"
 #include "facet/topic/log.h"
 #include "facet/topic/producer_list.h"
@@ -26,20 +27,35 @@ int64_t visible_end(const Log& log, bool reads_committed) {
     return reads_committed ? log.head.stable() : log.head.end;
 }
 
+// Returns nothing if the batches are better read one by one, or if one of them cannot be read.
+std::vector<kv::Pair> scan_batches(const Log& log, const std::vector<Entry>& entries,
+                                   uint64_t bytes) {
+    if (entries.size() == 1 || bytes > entries.size() * kScannedBatchBytesMax) return {};
+    try {
+        auto found = log.store().range(log.batch_key(entries.front().last),
+                                       log.batch_key(entries.back().last + 1), entries.size());
+        CHECK(found.size() == entries.size(), "every entry has its batch");
+        return found;
+    } catch (const kv::UnreadableValue&) {
+        return {};
+    }
+}
+
+// Cuts `entries` off before a batch that cannot be read.
 // Requires: the entries are consecutive, and `bytes` is their total size.
-Bytes read_batches(const Log& log, const std::vector<Entry>& entries, uint64_t bytes) {
+Bytes read_batches(const Log& log, std::vector<Entry>& entries, uint64_t bytes) {
     log.store().expect(bytes / 2);  // moves a long read off the shard before it copies any data
     BytesBuilder out(bytes);
-    if (entries.size() == 1 || bytes > entries.size() * kScannedBatchBytesMax) {
-        for (const Entry& entry : entries)
-            records::append_at(out, log.batch(entry).view(), entry.base());
-        return out.take();
+    const auto found = scan_batches(log, entries, bytes);
+    for (size_t i = 0; i < entries.size(); ++i) {
+        try {
+            records::append_at(out,
+                               found.empty() ? log.batch(entries[i]).view() : found[i].value.view(),
+                               entries[i].base());
+        } catch (const kv::UnreadableValue&) {
+            entries.resize(i);
+        }
     }
-    const auto found = log.store().range(log.batch_key(entries.front().last),
-                                         log.batch_key(entries.back().last + 1), entries.size());
-    CHECK(found.size() == entries.size(), "every entry has its batch");
-    for (size_t i = 0; i < found.size(); ++i)
-        records::append_at(out, found[i].value.view(), entries[i].base());
     return out.take();
 }
 
@@ -183,6 +199,7 @@ Fetched fetch(Logs& logs, const Fetch& request) {
         if (entries.empty()) continue;
         room -= std::min(room, bytes);
         out.batches = read_batches(*log, entries, bytes);
+        if (entries.empty()) out.position.refusal = Refusal::Unreadable;
         if (request.reads_committed) out.aborted = aborted_among(*log, entries, out.batches.view());
     }
     return answer;

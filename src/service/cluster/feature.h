@@ -66,6 +66,12 @@ struct Feature {
                                                               ComparePace) = nullptr;
     FindingCode fault = FindingCode::DamageNotRepaired;
 
+    // Names the records or files to which these elements belong, whose values no replica can read.
+    // `after_loss` is the advice of `asterias why` for them.
+    port::Task<Result<std::vector<std::string>>> (*find_owners)(
+        ClusterAccess&, std::vector<Bytes> elements) = nullptr;
+    std::string_view after_loss{};
+
     // Names the content that is locked against deletion, or returns an empty text. A drop of the
     // keyspace needs a further flag unless the text is empty.
     port::Task<Result<std::string>> (*find_locked)(ClusterAccess&) = nullptr;

@@ -2,7 +2,9 @@
 // garbage collection or notifications.
 #include <algorithm>
 #include <map>
+#include <set>
 
+#include "base/big_endian.h"
 #include "base/text.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/calls.h"
@@ -20,7 +22,11 @@ constexpr size_t kBrokenFilesNamed = 10;
 // Finds the files that lack chunks. Threading: shard 0.
 class FileCheck {
 public:
-    FileCheck(ClusterAccess& access, ComparePace pace) : access_(access), pace_(std::move(pace)) {}
+    // With `lost_blobs`, it only finds the files that use one of these.
+    FileCheck(ClusterAccess& access, ComparePace pace, std::set<uint64_t> lost_blobs = {})
+        : access_(access), pace_(std::move(pace)), lost_blobs_(std::move(lost_blobs)) {}
+
+    const std::vector<std::string>& paths() const { return paths_; }
 
     port::Task<Result<>> run() {
         for (file::ListBuckets next;;) {
@@ -102,6 +108,8 @@ private:
 
     port::Task<Result<bool>> has_all_chunks(file::Object object) {
         for (const file::Extent& extent : object.manifest.extents) {
+            if (lost_blobs_.contains(extent.blob)) co_return false;
+            if (!lost_blobs_.empty()) continue;
             const size_t groups = object.striping.groups_of(extent.blob);
             uint64_t bytes = 0;
             for (uint64_t i = 0; i < std::min(chunk::chunks_in(extent.bytes), groups); ++i) {
@@ -118,6 +126,7 @@ private:
 
     ClusterAccess& access_;
     const ComparePace pace_;
+    const std::set<uint64_t> lost_blobs_;
     uint64_t broken_ = 0;
     std::vector<std::string> paths_;  // the first broken files, as BUCKET/KEY
 };
@@ -257,6 +266,16 @@ port::Task<Result<std::optional<ContentFault>>> find_broken_files(ClusterAccess&
                    "the chunks of the files could not be checked: " + checked.error().context);
 }
 
+port::Task<Result<std::vector<std::string>>> find_files_of(ClusterAccess& access,
+                                                           std::vector<Bytes> chunks) {
+    std::set<uint64_t> blobs;
+    for (const Bytes& key : chunks)
+        blobs.insert(from_big_endian(key.view().substr(1, sizeof(uint64_t))));
+    FileCheck check(access, {}, std::move(blobs));
+    CO_TRY(co_await check.run());
+    co_return check.paths();
+}
+
 port::Task<Result<Bytes>> answer_master_keys(ClusterAccess& access, Registry&) {
     MasterKeyIds own;
     if (const port::FileCipher* cipher = access.cipher())
@@ -275,6 +294,8 @@ Feature file_feature() {
             .has_public_findings = true,
             .verify = find_broken_files,
             .fault = FindingCode::FileChunksMissing,
+            .find_owners = find_files_of,
+            .after_loss = "Delete these files, and upload them again or take them from a backup.",
             .find_locked = find_locked_buckets,
             .call = kMasterKeysCall,
             .answer = answer_master_keys};

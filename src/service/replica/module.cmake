@@ -1,5 +1,6 @@
 module(CATCHES
-       DEPS base wire port core/dial core/raft core/store facet/types core/session core/catalogue
+       WARM values
+       DEPS base wire wire/xxh3 port core/dial core/raft core/store facet/types core/session core/catalogue
             core/feed core/recovery core/standby core/transaction facet/all facet/script
             core/site facet/rdb journal
             service/execute service/forward service/questions

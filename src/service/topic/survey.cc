@@ -1,6 +1,7 @@
 // The findings and the metrics of the topics and their consumer groups.
 #include <set>
 
+#include "base/big_endian.h"
 #include "base/text.h"
 #include "core/catalogue/units.h"
 #include "facet/consumer/calls.h"
@@ -47,6 +48,14 @@ public:
     TopicSurvey take();
     // Returns the topics that have partitions but are unlisted, or none if a leader is missing.
     port::Task<std::set<std::string>> find_unlisted();
+    // Requires: read_topics(). `key` is the element of a batch.
+    std::string describe_batch(std::string_view key) const {
+        const uint64_t id = from_big_endian(key.substr(1, 8));
+        const auto topic = std::ranges::find(topics_, id, [](auto& one) { return one.second.id; });
+        return "the batch that ends at offset " + std::to_string(from_big_endian(key.substr(11))) +
+               " in partition " + std::to_string(from_big_endian(key.substr(9, 2))) + " of " +
+               (topic == topics_.end() ? "a deleted topic" : "the topic " + topic->first);
+    }
 
 private:
     struct Surveyed {
@@ -349,6 +358,16 @@ port::Task<Result<std::string>> topic_metrics(ClusterAccess& access, std::string
     co_return text;
 }
 
+port::Task<Result<std::vector<std::string>>> find_topics_of(ClusterAccess& access,
+                                                            std::vector<Bytes> batches) {
+    TopicSurveyor surveyor(access);
+    CO_TRY(co_await surveyor.read_topics(""));
+    std::vector<std::string> owners;
+    for (const Bytes& key : batches)
+        owners.push_back(surveyor.describe_batch(key.view()));
+    co_return owners;
+}
+
 port::Task<Result<Findings>> find_topic_problems(ClusterAccess& access) {
     const Instant began = access.now();
     // The findings about the topics themselves do not need the keyspace of the groups.
@@ -400,7 +419,11 @@ Feature topic_feature() {
     return {.facet = kv::Facet::Topics,
             .find = find_topic_problems,
             .metrics_path = "/metrics/topics",
-            .metrics = topic_metrics};
+            .metrics = topic_metrics,
+            .find_owners = find_topics_of,
+            .after_loss =
+                "Consumers wait at such a batch. Move them to the next offset with "
+                "asterias topic reset, or take the records from a backup."};
 }
 
 }  // namespace asterias::node

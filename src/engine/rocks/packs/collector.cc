@@ -99,11 +99,15 @@ void Collector::trace_deletions() {
             rows->status().PermitUncheckedError();
         }
     }
-    // The damaged values may be among those that were deleted.
-    std::erase_if(unreadable_, [&](uint64_t pack) { return deleted.contains(pack); });
     store_.with_packs([&](Packs& packs) {
         for (const auto& [number, bytes] : deleted)
             if (packs.contains(number)) packs[number].deleted_bytes += bytes;
+        // The damaged values may be among those that were deleted or mended.
+        std::erase_if(unreadable_, [&](uint64_t pack) {
+            return deleted.contains(pack) ||
+                   (round_ % kRoundsOfRest == 0 &&
+                    (!packs.contains(pack) || packs[pack].deleted_bytes > 0));
+        });
     });
 }
 
@@ -112,7 +116,7 @@ bool Collector::check_due() {
     uint64_t due_bytes = 0;
     store_.with_packs([&](const Packs& packs) {
         for (const auto& [number, pack] : packs) {
-            if (pack.is_staged || unreadable_.contains(number)) continue;
+            if (pack.is_staged || pack.links > 0 || unreadable_.contains(number)) continue;
             if (is_due(pack)) due_bytes += pack.deleted_bytes;
             if (is_due(pack) || pack.is_doubted) (is_due(pack) ? due : doubted).push_back(number);
         }
@@ -134,8 +138,10 @@ bool Collector::check_due() {
 }
 
 Result<Collector::Live> Collector::check(uint64_t pack) {
+    const std::lock_guard no_links(store_.checking);
     Store::Pack before;
     store_.with_packs([&](Packs& packs) { before = packs.at(pack); });
+    if (before.links > 0) return fail(Errc::Unavailable, "engine: a snapshot needs the pack");
     Live live;
     std::vector<Extent> extents;
     const auto look_up = [&]() -> Result<void> {

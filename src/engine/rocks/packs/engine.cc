@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "engine/rocks/packs/engine_internal.h"
-#include "engine/rocks/packs/store_internal.h"
+#include "engine/rocks/packs/values_internal.h"
 #include "engine/rocks/rocks_internal.h"
 #include "engine/rocks/table_files_internal.h"
 #include "engine/rocks/worker.h"
@@ -21,7 +21,7 @@ std::string_view below_own_keys(std::string_view to) {
 // The result of a scan, while the values of its rows are read.
 class Scanned {
 public:
-    Scanned(const Store& store, port::ScanLimit limit) : store_(store), limit_(limit) {}
+    explicit Scanned(port::ScanLimit limit) : limit_(limit) {}
 
     // Returns the limit for the next scan of the tables, which must not cut a pointer short.
     port::ScanLimit rest() const {
@@ -35,10 +35,11 @@ public:
                                         4 * rows_.size()) +
                                    1;
     }
-    Result<void> add(const Rows& stored) {
+    Result<void> add(const Rows& stored, const auto& read) {
         for (const auto& [key, value] : stored) {
             if (is_full()) break;
-            rows_.push_back({key, TRY(store_.value_of(value, {.bytes = limit_.value_bytes}))});
+            rows_.push_back(
+                {key, TRY(read(key.view(), value, ByteRange{.bytes = limit_.value_bytes}))});
             bytes_ += key.size() + rows_.back().value.size();
         }
         return {};
@@ -47,7 +48,6 @@ public:
     Rows take() { return std::move(rows_); }
 
 private:
-    const Store& store_;
     const port::ScanLimit limit_;
     Rows rows_;
     size_t bytes_ = 0;
@@ -55,8 +55,8 @@ private:
 
 class PackedSnapshot final : public port::EngineSnapshot {
 public:
-    explicit PackedSnapshot(Store& store)
-        : store_(store), pin_(store), tables_(store.tables.engine.snapshot()) {
+    PackedSnapshot(Store& store, Values& values)
+        : values_(values), pin_(store), tables_(store.tables.engine.snapshot()) {
         pin_.leave_out_later_packs();
     }
 
@@ -64,7 +64,7 @@ public:
     Result<std::optional<Bytes>> get_bytes(std::string_view key, ByteRange part) override {
         const auto stored = TRY(tables_->get(key));
         if (!stored) return std::nullopt;
-        return TRY(store_.value_of(*stored, part));
+        return TRY(values_.value_of(key, *stored, part));
     }
     Result<Rows> scan(std::string_view from, std::string_view to, port::ScanLimit limit) override {
         return walk(std::string(from), std::string(below_own_keys(to)), limit, true);
@@ -76,20 +76,20 @@ public:
 
 private:
     Result<Rows> walk(std::string from, std::string to, port::ScanLimit limit, bool is_up) {
-        Scanned found(store_, limit);
+        Scanned found(limit);
         while (!found.is_full()) {
             port::ScanLimit step = found.rest();
             step.entries = std::min(step.entries, found.rows_expected());
             const Rows stored =
                 TRY(is_up ? tables_->scan(from, to, step) : tables_->scan_down(from, to, step));
-            TRY(found.add(stored));
+            TRY(found.add(stored, std::bind_front(&Values::value_of, &values_)));
             if (!step.reached_by(stored)) break;
             is_up ? from = stored.back().key.str() + '\0' : to = stored.back().key.str();
         }
         return found.take();
     }
 
-    const Store& store_;
+    Values& values_;
     Store::Pin pin_;
     const std::unique_ptr<port::EngineSnapshot> tables_;
 };
@@ -129,8 +129,10 @@ public:
         backlog_ = std::move(*rows);
         auto added = co_await add_backlog(shard);
         if (!added && added.error().code != Errc::NoSpace) co_return added;
-        for (const auto& [key, value] : content)
+        for (const auto& [key, value] : content) {
             bytes_ += key.size() + value.size();
+            has_links_ |= store_.is_pointer(value.view());
+        }
         co_return Result<void>();
     }
     port::Task<Result<void>> install(port::Shard& shard, EngineBatch meta) override {
@@ -149,6 +151,8 @@ public:
             packs_->outcome = InstallOutcome::NotInstalled;
             replaced.spans.clear();
         }
+        // The values that a linked staging leaves out were released before, and the others stay.
+        if (has_links_) replaced.spans.clear();
         store_.end_install(std::move(replaced));
         co_return installed;
     }
@@ -174,9 +178,7 @@ private:
                 if (uses_packs && store.is_for_pack(row.key, row.value))
                     bytes += values.emplace_back(row).value.size();
             if (values.empty()) return content;
-            if (store.files.disk().available().value_or(UINT64_MAX) <
-                store.options.reserve_bytes + bytes)
-                return fail(Errc::NoSpace, "engine: staging would use up the reserve");
+            TRY(store.check_room(bytes));
             auto appended = TRY(store.append(std::move(writer), values, true));
             numbers.insert(appended.writer->pack);
             auto pointer = appended.pointers.begin();
@@ -214,6 +216,7 @@ private:
     std::shared_ptr<Packs> packs_ = std::make_shared<Packs>(store_);
     std::optional<Rows> backlog_;
     uint64_t bytes_ = 0;
+    bool has_links_ = false;
 };
 
 class PackedEngine final : public port::Engine {
@@ -243,6 +246,7 @@ public:
     bool is_behind() const override { return tables_->is_behind(); }
     bool lacks_space() const override { return tables_->lacks_space(); }
     void release_formats() override { store_->begin(); }
+    port::ValueStore* values() override { return &values_; }
 
     TryGet try_get(std::string_view key) override { return try_get_bytes(key, {}); }
     TryGet try_get_bytes(std::string_view key, ByteRange part) override {
@@ -256,13 +260,16 @@ public:
     }
     TryScan try_scan(std::string_view from, std::string_view to, port::ScanLimit limit,
                      port::Direction direction) override {
-        Scanned found(*store_, limit);
+        Scanned found(limit);
         const port::ScanLimit step = found.rest();
         TryScan scanned = tables_->try_scan(from, below_own_keys(to), step, direction);
         const auto* stored = std::get_if<Rows>(&scanned);
         if (!stored) return scanned;
         const NoWait no_wait;
-        if (!found.add(*stored) || (!found.is_full() && step.reached_by(*stored)))
+        const auto read = [this](std::string_view, const Bytes& value, ByteRange part) {
+            return store_->value_of(value, part);
+        };
+        if (!found.add(*stored, read) || (!found.is_full() && step.reached_by(*stored)))
             return port::WouldBlock{};
         return found.take();
     }
@@ -279,7 +286,7 @@ public:
         return scan_view(shard, snapshot(), std::move(from), std::move(to), limit);
     }
     std::unique_ptr<port::EngineSnapshot> snapshot() override {
-        return std::make_unique<PackedSnapshot>(*store_);
+        return std::make_unique<PackedSnapshot>(*store_, values_);
     }
     port::Task<Result<Rows>> scan_view(port::Shard& shard,
                                        std::shared_ptr<port::EngineSnapshot> view, Bytes from,
@@ -311,6 +318,7 @@ private:
     }
 
     const std::unique_ptr<Store> store_;
+    Values values_{*store_};
     const std::unique_ptr<Engine> tables_;
     std::atomic<EngineSeq> written_;
     std::optional<Collector> collector_;

@@ -144,6 +144,7 @@ Result<Bytes> Files::read(const Pointer& pointer, ByteRange part) {
     const Extent& extent = pointer.extent;
     part = part.within(extent.bytes);
     if (part.bytes == 0) return Bytes();
+    if (extent.pack == kNoPack) return fail(Errc::Corrupt, "engine: a value was not fetched yet");
     const size_t from = part.offset / kBlockBytes * kBlockBytes;
     const size_t last_block = (part.offset + part.bytes - 1) / kBlockBytes;
     const size_t count = std::min<size_t>((last_block + 1) * kBlockBytes, extent.bytes) - from;

@@ -38,6 +38,10 @@ Bytes encode_pointer(std::string_view mark, Extent extent, std::string_view valu
     return out.take();
 }
 
+Bytes encode_pointer(std::string_view mark, const Pointer& pointer) {
+    return Bytes::copy(encode_pointer(mark, pointer.extent, {}).str() + pointer.checksums.str());
+}
+
 Result<Pointer> decode_pointer(const Bytes& stored) {
     wire::Reader in(stored);
     in.raw(kMarkBytes);
@@ -46,6 +50,8 @@ Result<Pointer> decode_pointer(const Bytes& stored) {
         return fail(Errc::Corrupt, "engine: a pointer into a pack is malformed");
     return Pointer{extent, in.raw(in.remaining())};
 }
+
+Bytes spare_key(std::string_view key) { return Bytes::copy(std::string(kSpareKeys).append(key)); }
 
 std::string contents_key(uint64_t pack, uint64_t offset) {
     return std::string(kContentsKeys) + big_endian(pack) + big_endian(offset);

@@ -10,18 +10,22 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
-#include "port/engine.h"
+#include "port/values.h"
 
 namespace asterias::engine::packs {
 
 // All keys from kOwnKeys on belong to the packs, and no caller sees them.
 inline constexpr std::string_view kOwnKeys = "\xff\xff";
 inline constexpr std::string_view kMarkKey = "\xff\xffm", kMigrationKey = "\xff\xffo";
+inline constexpr std::string_view kSpareKeys = "\xff\xffs";
+Bytes spare_key(std::string_view key);
 
+// The pack in a pointer to a value that this engine lacks.
+inline constexpr uint64_t kNoPack = 0;
 inline constexpr size_t kMarkBytes = 16;
 // A value has one checksum for each block of this size, so that a part can be read alone.
-inline constexpr size_t kBlockBytes = size_t{64} * 1024;
-inline constexpr size_t kValueBytesMax = 256 * kBlockBytes;
+inline constexpr size_t kBlockBytes = port::kValueBlockBytes;
+inline constexpr size_t kValueBytesMax = port::kNamedBytesMax;
 inline constexpr size_t kPointerBytesMax = kMarkBytes + 30 + 4 * (kValueBytesMax / kBlockBytes);
 
 struct Extent {
@@ -45,6 +49,7 @@ inline bool is_pointer(std::string_view mark, std::string_view stored) {
     return stored.starts_with(mark);
 }
 Bytes encode_pointer(std::string_view mark, Extent extent, std::string_view value);
+Bytes encode_pointer(std::string_view mark, const Pointer& pointer);
 // Requires: is_pointer(). Errors: Corrupt.
 Result<Pointer> decode_pointer(const Bytes& stored);
 

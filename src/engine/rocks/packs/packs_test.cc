@@ -11,6 +11,9 @@ namespace asterias::engine::packs_test {
 namespace {
 
 using port::EngineBatch;
+using Form = port::NamedRow::Form;
+
+const port::Span kAll{Bytes::literal("k"), Bytes::literal("l")};
 
 constexpr uint64_t kKiB = 1024, kPackBytes = 256 * kKiB;  // with the buffers of a FaultyDisk
 
@@ -86,6 +89,14 @@ public:
                });
     }
     bool has_values() const { return has_values(*engine->snapshot()); }
+    port::ValueStore& store() const { return *engine->values(); }
+    port::NamedRows names() const { return store().view()->list(kAll, {}).value().rows; }
+    std::vector<port::KeyValue> values_of(const port::NamedRows& names) const {
+        std::vector<port::KeyValue> found;
+        for (const port::NamedRow& name : names)
+            found.push_back({name.key, b(values.at(name.key.str()))});
+        return found;
+    }
 
     FaultyDisk disk;
     std::unique_ptr<port::Engine> engine;
@@ -189,11 +200,11 @@ TEST(Packs, APartIsReadAloneAndDamageIsReportedWhereItIs) {
     content[10] ^= 1;
     p.disk.fs->put(name, content);
     p.open();
-    EXPECT_EQ(error_of(part(0)), Errc::Corrupt);
+    EXPECT_EQ(error_of(part(0)), Errc::Unavailable);
     EXPECT_EQ(part(500'000).value(), b(value.substr(500'000, 100)));
 }
 
-TEST(Packs, ATornOrMissingPackOpensOnlyForSalvageUntilItsValuesAreDeleted) {
+TEST(Packs, ATornOrMissingPackCostsOnlyItsValuesUntilTheyAreMended) {
     for (const bool is_missing : {false, true}) {
         Packed p;
         p.open();
@@ -201,20 +212,89 @@ TEST(Packs, ATornOrMissingPackOpensOnlyForSalvageUntilItsValuesAreDeleted) {
         p.engine.reset();
         const auto [name, content] = *p.files().rbegin();
         is_missing ? p.disk.fs->remove(name) : p.disk.fs->put(name, content.substr(0, 100'000));
-        EXPECT_EQ(error_of(p.disk.open()), Errc::Corrupt);
-
-        p.disk.compacts = false;
         p.open();
+        EXPECT_TRUE(p.store().was_incomplete());
         p.write(put("k", p.values["k"] = p.noise(64 * kKiB)));
         EXPECT_EQ(p.files().contains(name), !is_missing) << "its number is not used again";
-        EXPECT_EQ(error_of(p.engine->snapshot()->get(key_of(11))), Errc::Corrupt);
-        p.remove_if([](size_t i) { return i >= 8; });
-        p.engine.reset();
+        auto earlier = p.engine->snapshot();
+        EXPECT_EQ(error_of(earlier->get(key_of(11))), Errc::Unavailable);
+        EXPECT_TRUE(earlier->get(key_of(7)));
 
-        p.disk.compacts = true;
+        auto names = p.names();
+        std::erase_if(names, [](const auto& row) { return row.form != Form::Damaged; });
+        EXPECT_EQ(names.size(), is_missing ? 4 : 3);
+        p.disk.news.until([&] { return p.store().mend(p.values_of(names)).has_value(); });
+        EXPECT_TRUE(p.has_values(*earlier));
+        earlier.reset();
+        p.engine.reset();
         p.open();
+        EXPECT_FALSE(p.store().was_incomplete());
         EXPECT_TRUE(p.has_values());
     }
+}
+
+TEST(Packs, AMendNeitherBringsBackNorReplacesAValue) {
+    Packed p;
+    p.open();
+    p.fill(2, 2 * kKiB);
+    const auto names = p.names();
+    const auto before = p.values_of(names);
+    p.remove_if([](size_t) { return true; });
+    p.fill(1, 2 * kKiB);
+    ASSERT_TRUE(p.store().mend(before));
+    EXPECT_TRUE(p.has_values());
+    for (const port::NamedRow& name : names)
+        EXPECT_EQ(p.store().read(name).value().form, Form::Gone);
+}
+
+TEST(Packs, AMendedValueIsReadFromMemoryWhileTheDiskIsFull) {
+    Packed p;
+    p.open();
+    p.fill(1, 2 * kKiB);
+    ASSERT_TRUE(p.store().release(p.names()));
+    EXPECT_FALSE(p.has_values());
+    p.disk.fs->set_mode(FaultFs::Mode::Full);
+    EXPECT_EQ(error_of(p.store().mend(p.values_of(p.names()))), Errc::NoSpace);
+    EXPECT_TRUE(p.has_values());
+    EXPECT_EQ(p.names()[0].form, Form::Damaged);
+    p.disk.fs->set_mode(FaultFs::Mode::Healthy);
+}
+
+TEST(Packs, ASnapshotByNamesFreesFirstAndKeepsItsSparesOverARestart) {
+    Packed sender, p;  // the same seed gives the same values
+    sender.open();
+    p.open();
+    sender.fill(48, 16 * kKiB);
+    p.fill(32, 16 * kKiB);
+    const auto view = sender.store().view();
+    sender.remove_if([](size_t i) { return i < 16; });
+    sender.disk.news.until([&] { return sender.allocated() == 32 * 16 * kKiB; });
+
+    auto deleted = p.names();
+    deleted.resize(16);
+    ASSERT_TRUE(p.store().release(deleted));
+    p.disk.news.until([&] { return p.allocated() == 16 * 16 * kKiB; });
+    const auto names = sender.names();
+    const auto lacking = p.store().prepare(kAll, names).value();
+    EXPECT_EQ(lacking.size(), 16);
+    ASSERT_TRUE(p.store().add_spares(sender.values_of(lacking)));
+    EXPECT_EQ(p.names().size(), 32) << "no reader sees a spare";
+
+    p.engine.reset();
+    p.disk.fs->put("/db/77.pack", p.noise(kKiB));  // it goes once the packs are checked
+    p.open();
+    p.disk.news.until([&] { return !p.files().contains("/db/77.pack"); });
+    EXPECT_TRUE(p.store().prepare(kAll, names).value().empty());
+    ASSERT_TRUE(TestShard().install(*p.engine, {kAll}, p.store().view()->link(names).value()));
+    ASSERT_TRUE(p.store().drop_spares(kAll));
+    p.values = sender.values;
+    EXPECT_TRUE(p.has_values());
+    EXPECT_EQ(p.written(), 48 * 16 * kKiB);
+
+    EngineBatch batch;
+    batch.del_range(kAll.from, kAll.to);
+    p.write(batch);
+    p.disk.news.until([&] { return p.files().empty(); });
 }
 
 // Without compactions, the tables of level 0 would stop the flush that frees the space of packs.
@@ -327,6 +407,23 @@ bool stay_for_a_snapshot() {
     return is_whole;
 }
 
+bool stay_for_a_link() {
+    Packed p;
+    p.open();
+    p.fill(32, 16 * kKiB);  // two packs, which are checked and freed in their order
+    auto names = p.names();
+    names.resize(16);
+    const auto view = p.store().view();
+    const auto content = view->link(names).value();
+    const auto linked = p.values_of(names);
+    const std::string second = p.files().rbegin()->first;
+    p.remove_if([](size_t) { return true; });
+    p.disk.news.until([&] { return !p.files().contains(second); });
+    EXPECT_TRUE(TestShard().install(*p.engine, {kAll}, content));
+    const auto rows = p.engine->snapshot()->scan("", "", {});
+    return rows && *rows == linked;
+}
+
 // The collector asks the rule about a value after it has read that value, and before it moves it.
 bool outlast_the_move_of_an_older_value() {
     Packed p;
@@ -353,6 +450,7 @@ TEST(Packs, SurviveACrashAfterAFlush) { EXPECT_TRUE(survive_a_crash_after_a_flus
 TEST(Packs, SurviveADeletionThatACrashUndoes) {
     EXPECT_TRUE(survive_a_deletion_that_a_crash_undoes());
 }
+TEST(Packs, StayForALink) { EXPECT_TRUE(stay_for_a_link()); }
 TEST(Packs, StayForASnapshot) { EXPECT_TRUE(stay_for_a_snapshot()); }
 TEST(Packs, AWriteOutlastsTheMoveOfAnOlderValue) {
     EXPECT_TRUE(outlast_the_move_of_an_older_value());
@@ -363,6 +461,7 @@ TEST(PlantedBugs, LoseValuesInTheTestsOfPacks) {
     const std::map<std::string, bool (*)()> tests = {
         {"engine_manifest_before_pack_sync", survive_a_crash_after_a_flush},
         {"engine_pack_freed_before_durable", survive_a_deletion_that_a_crash_undoes},
+        {"engine_pack_freed_under_link", stay_for_a_link},
         {"engine_pack_freed_under_view", stay_for_a_snapshot},
         {"engine_pack_swap_unchecked", outlast_the_move_of_an_older_value}};
     for (const auto& [name, keeps_values] : tests) {

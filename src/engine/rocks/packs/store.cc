@@ -78,19 +78,29 @@ Result<void> Store::check_sizes(port::EngineSnapshot& rows) {
                 end = contents_key(pack, 0);
                 break;
             }
-            if (TRY(pointer_of(listed, rows)))
-                return fail(Errc::Corrupt,
-                            "engine: " + files.path_of(pack) + " is missing or too short");
+            if (!TRY(pointer_of(listed, rows))) continue;
+            if (options.log) options.log->warn(files.path_of(pack) + " is missing or too short");
+            short_packs_[pack] = packs_[pack].settled;
+            const uint64_t size = values.back().extent.end();
+            packs_[pack] = {.settled = size, .live_bytes = size, .is_doubted = true};
+            has_packs_ = true;
         }
     }
 }
 
+bool Store::is_missing(const Extent& extent) const {
+    const auto found = short_packs_.find(extent.pack);
+    return extent.pack == kNoPack || (found != short_packs_.end() && extent.end() > found->second);
+}
+
 Result<std::optional<Bytes>> Store::pointer_of(const Listed& listed,
                                                port::EngineSnapshot& rows) const {
-    auto stored = TRY(rows.get(listed.key));
-    if (stored && is_pointer(stored->view()) &&
-        TRY(decode_pointer(*stored)).extent == listed.extent)
-        return stored;
+    for (const bool is_spare : {false, true}) {
+        auto stored = TRY(is_spare ? rows.get(spare_key(listed.key).view()) : rows.get(listed.key));
+        if (stored && is_pointer(stored->view()) &&
+            TRY(decode_pointer(*stored)).extent == listed.extent)
+            return stored;
+    }
     return std::nullopt;
 }
 
@@ -101,7 +111,7 @@ void Store::begin() {
 
 bool Store::is_for_pack(const Bytes& key, const Bytes& value) const {
     return value.size() >= options.rule.value_bytes_min && value.size() <= kValueBytesMax &&
-           !options.rule.stream_of(key.view()).empty();
+           !options.rule.stream_of(key.view()).empty() && !is_pointer(value.view());
 }
 
 Result<Bytes> Store::value_of(const Bytes& stored, ByteRange part) const {
@@ -182,7 +192,9 @@ Result<port::EngineSeq> Store::write_rows(const EngineBatch& rows) {
     for (const EngineBatch::Op& op : rows.ops()) {
         if (op.kind == EngineBatch::Kind::DeleteRange)
             deletion.spans.push_back({Bytes::copy(op.key.view()), Bytes::copy(op.value.view())});
-        if (op.kind == EngineBatch::Kind::Delete && !options.rule.stream_of(op.key.view()).empty())
+        if (op.kind == EngineBatch::Kind::Delete &&
+            (!options.rule.stream_of(op.key.view()).empty() ||
+             op.key.view().starts_with(kSpareKeys)))
             deletion.spans.push_back(
                 {Bytes::copy(op.key.view()), Bytes::copy(op.key.str() + '\0')});
     }
@@ -231,26 +243,70 @@ Result<void> Store::move(std::span<const KeyValue> stored) {
     std::vector<KeyValue> values;
     for (const auto& [key, before] : stored)
         values.push_back({key, TRY(value_of(before, {}))});
-    Appended appended = TRY(append_to(kMovedStream, values));
-    uint64_t moved_bytes = 0;
-    const auto swap = [&]() -> Result<void> {
-        const std::unique_lock no_writes(swap_);
-        if (installs_ > 0) return fail(Errc::Unavailable, "engine: a snapshot is being installed");
-        const auto now = tables.engine.snapshot();
-        for (size_t i = 0; i < stored.size(); ++i) {
-            const bool is_unchanged = TRY(now->get(stored[i].key.view())) == stored[i].value;
-            if (!is_unchanged && !MUTANT(engine_pack_swap_unchecked)) continue;
-            appended.rows.put(stored[i].key, appended.pointers[i]);
-            moved_bytes += values[i].value.size();
-        }
-        TRY(tables.engine.write(appended.rows));
-        has_stored_mark_ = true;
-        return {};
-    };
-    Result<void> swapped = swap();
-    const uint64_t dead_bytes = appended.bytes - (swapped ? moved_bytes : 0);
-    settle_in(kMovedStream, std::move(appended), dead_bytes);
-    return swapped;
+    return rewrite(kMovedStream, stored, values);
+}
+
+Result<void> Store::rewrite(const std::string& stream, std::span<const KeyValue> stored,
+                            std::span<const KeyValue> values) {
+    Appended appended = TRY(append_to(stream, values));
+    const Result<uint64_t> moved = exchange(stored, appended.pointers, appended.rows);
+    const uint64_t dead_bytes = appended.bytes - moved.value_or(0);
+    settle_in(stream, std::move(appended), dead_bytes);
+    TRY(moved);
+    has_stored_mark_ = true;
+    return {};
+}
+
+Result<uint64_t> Store::exchange(std::span<const KeyValue> stored, std::span<const Bytes> pointers,
+                                 EngineBatch rows) {
+    const std::unique_lock no_writes(swap_);
+    if (installs_ > 0) return fail(Errc::NoSpace, "engine: a snapshot is being installed");
+    const auto now = tables.engine.snapshot();
+    uint64_t bytes = 0;
+    std::vector<Extent> left;
+    for (size_t i = 0; i < stored.size(); ++i) {
+        const auto& [key, before] = stored[i];
+        const size_t rows_before = rows.ops().size();
+        if (TRY(now->get(key.view())) == before || MUTANT(engine_pack_swap_unchecked))
+            rows.put(key, pointers[i]);
+        if (const Bytes spare = spare_key(key.view()); TRY(now->get(spare.view())) == before)
+            rows.put(spare, pointers[i]);
+        if (rows.ops().size() == rows_before) continue;
+        bytes += TRY(decode_pointer(pointers[i])).extent.bytes;
+        if (is_pointer(before.view())) left.push_back(TRY(decode_pointer(before)).extent);
+    }
+    TRY(tables.engine.write(rows));
+    const std::lock_guard lock(mutex_);
+    for (const Extent& extent : left)
+        if (packs_.contains(extent.pack)) packs_[extent.pack].deleted_bytes += extent.bytes;
+    bell.ring();
+    return bytes;
+}
+
+Result<void> Store::add_spares(const std::string& stream, std::span<const KeyValue> values) {
+    Appended appended = TRY(append_to(stream, values));
+    for (size_t i = 0; i < values.size(); ++i)
+        appended.rows.put(spare_key(values[i].key.view()), appended.pointers[i]);
+    const auto written = write_rows(appended.rows);
+    const uint64_t dead_bytes = written ? 0 : appended.bytes;
+    settle_in(stream, std::move(appended), dead_bytes);
+    TRY(written);
+    has_stored_mark_ = true;
+    return {};
+}
+
+Result<void> Store::store_mark() {
+    if (has_stored_mark_) return {};
+    EngineBatch row;
+    row.put(Bytes::literal(kMarkKey), Bytes::copy(mark_));
+    TRY(tables.engine.write(row));
+    has_stored_mark_ = true;
+    return {};
+}
+
+Result<void> Store::check_room(uint64_t bytes) const {
+    if (files.disk().available().value_or(UINT64_MAX) >= options.reserve_bytes + bytes) return {};
+    return fail(Errc::NoSpace, "engine: staging would use up the reserve");
 }
 
 // --- installs ------------------------------------------------------------------------------------

@@ -112,6 +112,7 @@ public:
         uint64_t deleted_bytes = 0;           // of the values that were deleted since that check
         uint64_t garbage_bytes = 0;           // dead at that check, but too scattered to be freed
         uint64_t checked_round = 0;           // of the collector
+        uint32_t links = 0;                   // views that have linked its values to a staging
         bool is_doubted = false;              // it may have garbage that these numbers lack
         bool is_open = false;                 // more values may be appended
         bool is_staged = false;               // its pointers are not installed yet
@@ -143,7 +144,7 @@ public:
         std::multimap<port::EngineSeq, uint64_t>::iterator place_;
     };
 
-    // Errors: those of a read; Corrupt if a pack lacks live values, unless there is no collector.
+    // Errors: those of a read.
     static Result<std::unique_ptr<Store>> open(Tables tables, Files& files, Options options);
 
     // From now on, values go into packs.
@@ -151,7 +152,14 @@ public:
     bool has_begun() const { return has_begun_; }
     bool is_for_pack(const Bytes& key, const Bytes& value) const;
     bool is_pointer(std::string_view stored) const { return packs::is_pointer(mark_, stored); }
-    // Returns the pointer that `rows` have to this value, or nothing if the value is dead.
+    Bytes encode(const Pointer& pointer) const { return encode_pointer(mark_, pointer); }
+    // Writes the mark, unless the tables have it.
+    Result<void> store_mark();
+    // Whether live values lay in packs that were missing or too short at the opening.
+    bool was_incomplete() const { return !short_packs_.empty(); }
+    // Whether the value is one of those, or lies in no pack.
+    bool is_missing(const Extent& extent) const;
+    // Returns the pointer of the value's row or of its spare, or nothing if the value is dead.
     Result<std::optional<Bytes>> pointer_of(const Listed& listed, port::EngineSnapshot& rows) const;
     // Returns a part of the value for which a table holds `stored`.
     Result<Bytes> value_of(const Bytes& stored, ByteRange part) const;
@@ -159,8 +167,18 @@ public:
     // As Engine::write(). Values for which a pack has no space stay in the tables.
     Result<port::EngineSeq> write(const port::EngineBatch& batch, bool may_append);
     // Moves values into a pack. Each of `stored` stays as it is if its key has changed meanwhile.
-    // Errors: those of reads and writes; Unavailable during an install.
+    // Errors: those of reads and writes; NoSpace during an install.
     Result<void> move(std::span<const port::KeyValue> stored);
+    // The same for values that the caller has.
+    Result<void> rewrite(const std::string& stream, std::span<const port::KeyValue> stored,
+                         std::span<const port::KeyValue> values);
+    // Writes `rows`, and the pointers for those of `stored` that are unchanged. Returns the bytes
+    // to which these pointers lead.
+    Result<uint64_t> exchange(std::span<const port::KeyValue> stored,
+                              std::span<const Bytes> pointers, port::EngineBatch rows);
+    Result<void> add_spares(const std::string& stream, std::span<const port::KeyValue> values);
+    // Errors: NoSpace if so many bytes of a snapshot would use up the reserve.
+    Result<void> check_room(uint64_t bytes) const;
 
     // These three are for a staging, which keeps its writer, and names its packs to release().
     Result<Appended> append(Files::WriterPtr writer, std::span<const port::KeyValue> values,
@@ -185,7 +203,8 @@ public:
     const Tables tables;
     Files& files;
     const Options options;
-    Bell bell;  // rings when there is something to collect
+    std::mutex checking;  // held while a pack is checked, and while values are linked
+    Bell bell;            // rings when there is something to collect
 
 private:
     Store(Tables below, Files& pack_files, Options chosen)
@@ -198,6 +217,7 @@ private:
     void note(Deletion deletion);
 
     std::string mark_;
+    std::map<uint64_t, uint64_t> short_packs_;  // with their sizes; constant after the opening
     std::atomic<bool> has_begun_{false}, has_stored_mark_{false}, has_packs_{false};
     std::atomic<uint64_t> unflushed_bytes_{0};
     // Writes share this lock. A move holds it while it compares and replaces its pointers.

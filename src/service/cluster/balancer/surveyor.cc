@@ -230,7 +230,17 @@ port::Task<ClusterView> Surveyor::survey() {
             kv::is_numbered(facet))
             out.view.groups.back().pool = std::to_underlying(kv::kind_of(facet));
     }
+    surveyed_bytes_ = 0;
+    for (const placement::Group& group : out.view.groups)
+        surveyed_bytes_ += group.bytes;
     co_return out;
+}
+
+uint64_t Surveyor::cluster_bytes() const {
+    uint64_t own = 0;
+    for (const auto& [group, copy] : measured_)
+        own += copy.bytes;
+    return std::max(own, surveyed_bytes_);
 }
 
 }  // namespace asterias::node

@@ -74,6 +74,9 @@ public:
     // Takes a second or two if a node is connected and silent.
     port::Task<ClusterView> survey();
 
+    // The size of all groups at the last survey, or that of this node's copies if that is larger.
+    uint64_t cluster_bytes() const;
+
     // Of a copy on this node, as of the last second or so.
     struct Measured {
         uint64_t bytes = 0;
@@ -99,6 +102,7 @@ private:
     const Clocks& clocks_;
     std::map<GroupId, Measured> measured_;
     Instant next_weighing_;
+    uint64_t surveyed_bytes_ = 0;
     std::optional<Instant> transferred_;
 };
 

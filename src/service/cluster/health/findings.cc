@@ -83,7 +83,13 @@ public:
                 "waited for it",
                 "Find the script with SLOWLOG GET on the node of its client. Make the script do "
                 "less work in one call, or raise script-timeout.");
-        if (!g.stopped && !g.damage.empty()) damaged(g);
+        if (!g.stopped && !g.damage.empty())
+            damaged(g);
+        else if (!g.stopped && g.lacks_values)
+            say(g.group, FindingCode::ValuesMissing,
+                "this replica cannot read some of its data, and asks the other replicas for it",
+                "The replica goes on serving. Check the disk of this node, whose log names the "
+                "files. If this lasts, start the nodes that are down, and make room on this disk.");
         if (g.stopped)
             stopped(g);
         else if (!g.raft.leader)

@@ -199,8 +199,12 @@ port::Task<Result<Digests>> Comparer::take_digests(Comparison& comparison, Scrub
     }
     CO_TRY(count_failures(comparison, read, failures));
     Digests digests;
-    for (const auto& [node, reply] : read)
-        if (reply && comparison.on(node)->is_read()) digests[node] = reply->digest;
+    for (const auto& [node, reply] : read) {
+        if (!reply || !comparison.on(node)->is_read()) continue;
+        digests[node] = reply->digest;
+        comparison.has_lost_values |= reply->why == ScrubReply::kLost;
+        if (reply->why == ScrubReply::kMended) comparison.mended.insert(node);
+    }
     co_return digests;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/backoff.h"
 #include "service/cluster/home_shard.h"
+#include "service/replica/values/mender.h"
 
 namespace asterias::node {
 namespace {
@@ -12,6 +13,7 @@ using CopyHealth = ScrubReply::Health;
 // How long a replica may take to apply the entries up to a log position.
 constexpr Duration kReachTime = seconds(2);
 constexpr Duration kFirstLook = microseconds(200), kLastLook = milliseconds(10);
+constexpr size_t kLostValuesOfSliceMax = 64;  // the slice is read again for each
 
 struct Stop {
     ScrubReply reply;
@@ -80,13 +82,20 @@ bool mark_damaged(NodeShard& home, const ScrubRequest& request, const Error& dam
     return health && copy;
 }
 
+port::Task<replica::Mending> mend_value(NodeShard& home, GroupId group, Error error) {
+    replica::Replica* const copy = home.replicas().find(group);
+    if (!copy) co_return replica::Mending();
+    co_return co_await copy->values().mend(std::move(error));
+}
+
 // A false mismatch would discard a good replica, so the snapshot's own log position is checked.
-Result<replica::Digest> digest_at(port::EngineSnapshot& view, const ScrubRequest& request) {
+Result<replica::Digest> digest_at(port::EngineSnapshot& view, const ScrubRequest& request,
+                                  const std::vector<Bytes>& lost) {
     const auto stored = TRY(view.get(replica::applied_key(request.group).view()));
     const auto applied = stored ? replica::decode_applied(*stored) : replica::Applied{};
     if (!applied || applied->index != request.index)
-        return fail(Errc::Unavailable, "its engine is at another log position");
-    return replica::digest_of(view, request.group, request.slice);
+        return fail(Errc::Conflict, "its engine is at another log position");
+    return replica::digest_of(view, request.group, request.slice, {}, lost);
 }
 
 void append_hex(std::string& out, const Bytes& bytes) {
@@ -168,14 +177,33 @@ port::Task<Result<ScrubReply>> CopyReader::serve(ScrubRequest request) {
 
 port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
                                                   std::shared_ptr<port::EngineSnapshot> view) {
-    auto made = co_await read_view<replica::Digest>(
-        access_.first(), request.group, std::move(view),
-        [request](port::EngineSnapshot& frozen) { return digest_at(frozen, request); });
-    if (made) {
-        bytes_read_.add(made->bytes);
-        co_return ScrubReply{.index = request.index, .digest = std::move(*made)};
+    using enum replica::Mending::Kind;
+    std::vector<Bytes> lost;  // all replicas leave these out, so their digests stay comparable
+    std::string_view found;
+    Error error{Errc::Unavailable, "this node is stopping"};
+    while (lost.size() <= kLostValuesOfSliceMax && !access_.closing()) {
+        auto made = co_await read_view<replica::Digest>(
+            access_.first(), request.group, view, [request, lost](port::EngineSnapshot& frozen) {
+                return digest_at(frozen, request, lost);
+            });
+        if (made) {
+            bytes_read_.add(made->bytes);
+            co_return ScrubReply{
+                .why = std::string(found), .index = request.index, .digest = std::move(*made)};
+        }
+        if (std::exchange(error, made.error()).context == made.error().context ||
+            error.code != Errc::Unavailable || access_.closing())
+            break;
+        const auto mending = co_await on_home_shard<replica::Mending>(
+            access_.first(), request.group, [group = request.group, error](NodeShard& home) {
+                return mend_value(home, group, error);
+            });
+        if (mending.kind == Impossible) error = replica::as_damage(error);
+        if (mending.kind == Impossible || mending.kind == Unknown) break;
+        if (mending.kind == Lost)
+            lost.insert(std::ranges::lower_bound(lost, mending.key), mending.key);
+        found = lost.empty() ? ScrubReply::kMended : ScrubReply::kLost;
     }
-    const Error error = made.error();
     if (error.code != Errc::Corrupt) co_return fail(Errc::Unavailable, error.context);
     if (request.notes_damage && !access_.closing())
         co_await call_on_home_shard(

@@ -199,6 +199,7 @@ Repairs::Repairs(RepairParts parts, CallTable& calls, Registry& registry, Log lo
     : access_(parts.access),
       replicas_(parts.replicas),
       balance_(parts.balance),
+      surveyor_(parts.surveyor),
       log_(log.named("repair")),
       reader_(access_, options_, registry),
       comparer_(access_, replicas_, registry),
@@ -218,9 +219,10 @@ void Repairs::start() {
 port::Task<> Repairs::watch() {
     for (; !access_.closing() && !renewing_; co_await access_.pause(kWatchPause)) {
         reader_.forget_old();
+        const auto shards = co_await access_.status({.faulty = true});
+        if (!access_.closing()) lost_values_.follow(shards);
         if (!options_.repairs() || !check_repairable(*access_.catalogue())) continue;
         std::map<std::pair<GroupId, ReplicaId>, Attempt> faulty;
-        const auto shards = co_await access_.status({.faulty = true});
         for (const ShardStatus& shard : shards)
             for (const replica::Status& g : shard.groups)
                 if (!g.removed && (g.stopped || !g.damage.empty()))
@@ -300,12 +302,31 @@ port::Task<Result<void>> Repairs::renew(std::string damage) {
     co_return Result<void>{};
 }
 
+// A short interval only asks for one pass after another, so a pass of an hour is never slow.
+std::optional<Finding> Repairs::slow_scrub() const {
+    constexpr uint64_t kHour = 3600, kDay = 24 * kHour;
+    if (options_.scrub_interval == Duration() || options_.scrub_rate == 0) return std::nullopt;
+    const auto allowed = std::max<uint64_t>(options_.scrub_interval / seconds(1), kHour);
+    const uint64_t bytes = surveyor_.cluster_bytes(), needed = bytes / options_.scrub_rate;
+    if (needed <= allowed) return std::nullopt;
+    return Finding(
+        FindingCode::ScrubSlow, access_.self(), {}, "",
+        "a pass of the scrub takes about " +
+            (needed < 3 * kDay ? std::to_string(needed / kHour + 1) + " hours"
+                               : std::to_string(needed / kDay + 1) + " days") +
+            ", which is longer than scrub-interval",
+        "Damage to data that nobody reads stays unnoticed for that long. Raise scrub-rate to " +
+            std::to_string((bytes / allowed >> 20) + 1) +
+            "MiB if the disks allow it, or raise scrub-interval.");
+}
+
 // Only the leader of the system group reports the repair ledger, so each entry is shown once.
 port::Task<std::vector<admin::Finding>> Repairs::findings() {
-    std::vector<Finding> found;
+    std::vector<Finding> found = lost_values_.findings();
     const CataloguePtr known = access_.catalogue();
     if (const Doubt* doubt = verifier_.own_doubt()) found.push_back(finding_of(*doubt, access_));
     if (co_await access_.leads_system()) {
+        if (auto slow = slow_scrub()) found.push_back(std::move(*slow));
         const WallTime now = access_.wall();
         Ledger ledger = ledger_of(*known);
         ledger.prune(*known, now);

@@ -9,6 +9,7 @@
 #include "base/backoff.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/repair/copy_reader.h"
+#include "service/cluster/repair/lost_values.h"
 #include "service/cluster/repair/renewal.h"
 #include "service/cluster/repair/verifier.h"
 #include "service/node/shard/options.h"
@@ -75,6 +76,7 @@ private:
         Backoff backoff{seconds(1), seconds(60)};
         bool doubted = false;  // the last attempt recorded an unrepaired fault in the ledger
     };
+    std::optional<Finding> slow_scrub() const;
     port::Task<> watch();
     port::Task<> heal(GroupId group);
     port::Task<Result<void>> renew(std::string damage);
@@ -82,6 +84,7 @@ private:
     ClusterAccess& access_;
     ReplicaChanger& replicas_;
     const BalanceOptions& balance_;
+    const Surveyor& surveyor_;
     Log log_;
     RepairOptions options_;
     CopyReader reader_;
@@ -89,6 +92,7 @@ private:
     Verifier verifier_;
     Mender mender_;
     Sponsor sponsor_;
+    LostValues lost_values_{access_};
     std::function<void()> restart_;
     std::map<std::pair<GroupId, ReplicaId>, Attempt> attempts_;
     std::string engine_damage_;  // describes the damage, or is empty if none was found

@@ -86,6 +86,9 @@ std::string Comparison::describe() const {
     const auto say = [&text](const std::string& part) {
         text += (text.empty() ? "" : "; ") + part;
     };
+    if (!mended.empty())
+        say("some data on " + nodes_text({mended.begin(), mended.end()}) + " was damaged");
+    if (has_lost_values) say("some data is damaged on all replicas, and asterias why names it");
     if (const auto disputed = nodes(CopyState::Disputed); !disputed.empty())
         say("the replicas on " + nodes_text(disputed) + " differ");
     for (const ComparedCopy& copy : copies) {

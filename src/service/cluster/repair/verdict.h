@@ -2,6 +2,8 @@
 // the calls that compare and repair them.
 #pragma once
 
+#include <set>
+
 #include "service/cluster/limits.def"
 #include "service/cluster/repair/ledger.h"
 #include "service/replica/scrub_digest.h"
@@ -42,6 +44,8 @@ struct Comparison {
     NodeId leader;
     std::vector<ComparedCopy> copies{};
     uint64_t records = 0, bytes = 0;
+    std::set<NodeId> mended{};     // these have fetched values that they could not read
+    bool has_lost_values = false;  // some values are damaged on all replicas
 
     ComparedCopy* on(NodeId node);
     std::vector<NodeId> nodes(ComparedCopy::State state) const;
@@ -100,6 +104,8 @@ struct ScrubRequest {
 };
 
 struct ScrubReply {
+    // The `why` of a copy that is well, if it could not read all values of the slice.
+    static constexpr std::string_view kMended = "mended", kLost = "lost";
     enum class Health : uint8_t { Well = 0, Damaged = 1, Unreadable = 2 };
     Health health = Health::Well;
     std::string why{};

@@ -26,10 +26,12 @@ Report report_about(std::string keyspace, const Comparison& found) {
     for (const NodeId node : found.nodes(Seen::Absent))
         report.absent.push_back(node.value);
     for (const ComparedCopy& copy : found.copies)
-        if (copy.is_faulty()) report.faulty.push_back(copy.node.value);
-    report.state = found.has_fault()       ? Report::kFaulty
-                   : report.absent.empty() ? Report::kEqual
-                                           : Report::kIncomplete;
+        if (copy.is_faulty() || found.mended.contains(copy.node))
+            report.faulty.push_back(copy.node.value);
+    report.state = found.has_fault() || found.has_lost_values ? Report::kFaulty
+                   : report.absent.empty()                    ? Report::kEqual
+                                                              : Report::kIncomplete;
+    if (report.state == Report::kEqual && !found.mended.empty()) report.state = Report::kMended;
     return report;
 }
 

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "core/catalogue/boundary.h"
 #include "port/sync.h"
+#include "port/values.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -59,6 +60,8 @@ std::vector<port::Span> content_spans(GroupId group, KeyspaceId keyspace) {
     std::ranges::sort(spans, {}, &port::Span::from);
     return spans;
 }
+
+port::Span values_span(KeyspaceId keyspace) { return span_of(kv::elements_of(keyspace)); }
 
 Bytes key_behind(const Bytes& key) {
     BytesBuilder next(key.size() + 1);
@@ -131,6 +134,11 @@ port::Task<Result<ReplicaId>> load_removed(port::Engine& engine, port::Shard& sh
 port::Task<Result<void>> erase_state(port::Engine& engine, port::Shard& shard, GroupId group,
                                      KeyspaceId keyspace, ReplicaId replica,
                                      const port::Scope& scope) {
+    port::ValueStore* const values = engine.values();
+    for (; values && !scope.stop_requested(); co_await port::sleep(shard, kAskAgain))
+        if (const auto dropped = values->drop_spares(values_span(keyspace));
+            dropped || dropped.error().code != Errc::NoSpace)
+            break;
     port::EngineBatch batch;
     for (auto& span : content_spans(group, keyspace))
         batch.del_range(std::move(span.from), std::move(span.to));

@@ -37,6 +37,8 @@ Bytes removed_key(GroupId group);
 // What of a group a snapshot holds beside Applied, ascending: kv::content_prefixes(), the boundary,
 // the session windows. `keyspace` 0: none.
 std::vector<port::Span> content_spans(GroupId group, KeyspaceId keyspace);
+// The one of these spans whose values may have names (port/values.h).
+port::Span values_span(KeyspaceId keyspace);
 
 // Errors: those of the engine; Corrupt, Unsupported. What is passed by reference outlives the task.
 port::Task<Result<std::optional<Applied>>> load_applied(port::Engine& engine, port::Shard& shard,

@@ -12,6 +12,8 @@
 
 namespace asterias::replica {
 
+class ValueMender;
+
 class Group {
 public:
     // `halted` is called when the replica stops taking part.
@@ -59,6 +61,7 @@ public:
     const Log log;
     port::Scope& scope;
     std::unique_ptr<raft::Core> core;  // null if it stopped before it began
+    ValueMender* values = nullptr;     // set by the replica
     // As of the last output of the core.
     bool leading = false;
     Term term_seen;

@@ -9,6 +9,7 @@
 #include "service/replica/leader/stream_pause.h"
 #include "service/replica/modes/near_reader.h"
 #include "service/replica/snapshot/new_copies.h"
+#include "service/replica/values/mender.h"
 
 namespace asterias::replica {
 namespace {
@@ -21,6 +22,8 @@ constexpr Duration kAskAround = seconds(2);  // without a leader
 Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, Applied applied)
     : group_(std::make_unique<Group>(parts, keyspace, std::move(config), scope_,
                                      [this] { halted(); })),
+      exchange_(std::make_unique<ValueExchange>(*group_)),
+      mender_(std::make_unique<ValueMender>(*group_, *exchange_)),
       applier_(std::make_unique<Applier>(
           *group_, std::move(applied),
           [this](int64_t at_ms) { evaluator_->removals().note_deadline(at_ms); })),
@@ -30,8 +33,8 @@ Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, A
       evaluator_(std::make_unique<Evaluator>(*group_, *applier_, *space_, *publisher_)),
       outgoing_(std::make_unique<OutgoingSnapshots>(*group_, *applier_)),
       new_copies_(std::make_unique<NewCopies>(*group_, stored_log_->sizes(), *outgoing_)),
-      installer_(
-          std::make_unique<Installer>(*group_, *applier_, *stored_log_, [this] { drain(); })),
+      installer_(std::make_unique<Installer>(*group_, *applier_, *stored_log_, *exchange_,
+                                             [this] { drain(); })),
       near_reader_(std::make_unique<NearReader>(
           *group_, *applier_,
           [this](NearReader::Question question) { ask_position(question.asked, question.own); })),
@@ -43,7 +46,9 @@ Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, A
           group_->counter("asterias_group_refused_messages_total",
                           "Messages from other nodes dropped because they contradict themselves "
                           "or the state of this node.")),
-      scope_(parts.shard) {}
+      scope_(parts.shard) {
+    group_->values = mender_.get();
+}
 
 Replica::~Replica() {
     if (BulkWindow* const window = group_->parts.bulk_window) window->forget(group());
@@ -53,7 +58,9 @@ GroupId Replica::group() const { return group_->id(); }
 ReplicaId Replica::self() const { return group_->config.self; }
 LogIndex Replica::in_engine() const { return applier_->in_engine(); }
 NodeId Replica::leader() const { return group_->stopped() ? NodeId() : group_->core->leader(); }
-bool Replica::is_faulty() const { return group_->stopped() || !group_->damage().empty(); }
+bool Replica::is_faulty() const {
+    return group_->stopped() || !group_->damage().empty() || !mender_->lost().empty();
+}
 
 void Replica::submit(Incoming&& request) {
     if (request.origin.epoch == kNearEpoch && request.freshness.age_ms)
@@ -91,6 +98,15 @@ void Replica::receive_feed(NodeId node, const Origin& from, feed::Message messag
 }
 
 void Replica::receive_snapshot(NodeId from, SnapshotMessage message) {
+    if (message.to != self()) return;
+    if (std::holds_alternative<PeerAnswer>(message.body))
+        return exchange_->on_answer(from, std::move(message));
+    if (std::holds_alternative<PeerQuestion>(message.body)) {
+        const auto& senders = outgoing_->senders();
+        const auto* sender =
+            senders.contains(message.from) ? senders.at(message.from).get() : nullptr;
+        return exchange_->on_question(from, std::move(message), sender);
+    }
     installer_->receive_snapshot(from, std::move(message));
     group_->wake();
 }
@@ -140,6 +156,7 @@ void Replica::tick() {
     stored_log_->acknowledge();
     outgoing_->tick(stored_log_->sizes().bytes());
     installer_->watch_snapshot();
+    if (!installer_->receiver()) mender_->tick();
     if (applier_->tick(evaluator_->removals().is_due())) evaluator_->removals().search();
     space_->look_at_space();
     evaluator_->tick();
@@ -172,6 +189,7 @@ void Replica::on_peer_down(NodeId peer) {
     if (group_->stopped()) return;
     group_->core->step({group_->now(), raft::PeerDisconnected{peer}});
     outgoing_->on_peer_down(peer);
+    exchange_->abandon(peer);
     evaluator_->locks().suspect(peer);
     group_->wake();
 }
@@ -273,6 +291,7 @@ void Replica::drain() {
             return leave("this replica was removed from its group");
         }
         if (out.persist_id) stored_log_->persist(out);
+        if (!out.append.empty() && !installer_->receiver()) mender_->drop_spares();
         if (out.membership)
             group_->log.info("group " + to_string(group_->id()) + ": " +
                              raft::describe(*out.membership));
@@ -420,6 +439,8 @@ Status Replica::status() const {
     s.script_timed_out = evaluator_->scripting().has_timed_out();
     s.bytes = evaluator_->quota().bytes();
     s.restoring = applier_->boundary().restoring.label;
+    s.lacks_values = mender_->lacks_values();
+    s.lost_values = mender_->lost();
     s.failover = failovers_.last();
     s.databases = applier_->key_counter().databases();
     if (!group_->stopped()) s.missing = group_->core->missing_voter();
@@ -437,7 +458,8 @@ Status Replica::status() const {
             {false, sender->node(), sender->head().meta.index, sender->bytes(), {}});
     if (const SnapshotReceiver* receiving = installer_->receiver())
         s.snapshots.push_back({true, receiving->node, receiving->head.meta.index,
-                               receiving->staging->bytes(), receiving->step});
+                               std::max(receiving->staging->bytes(), receiving->pulled_bytes),
+                               receiving->step});
     return s;
 }
 
@@ -446,6 +468,7 @@ port::Task<> Replica::close() {
     evaluator_->scripting().long_scripts().kill_all();
     outgoing_->end("the node is stopping");
     installer_->drop_snapshot();
+    exchange_->abandon({});
     co_await scope_.close();
 }
 

@@ -43,6 +43,8 @@ class OutgoingSnapshots;
 class Pause;
 class Publisher;
 class StoredLog;
+class ValueExchange;
+class ValueMender;
 
 struct Status {
     GroupId group;
@@ -80,6 +82,8 @@ struct Status {
     Duration lag{};
     std::optional<Failover> failover{};  // the last one since this node started
     std::vector<uint16_t> databases{};   // that have keys in this replica, ascending
+    bool lacks_values = false;           // it cannot read some values, and asks the other replicas
+    std::vector<Bytes> lost_values{};    // the keys of some of those, which no replica can read
 };
 
 class Replica {
@@ -148,6 +152,7 @@ public:
     LogIndex committed_in_journal() const;
     // A reader outside the replica has found its state unreadable.
     void note_damage(const Error& error);
+    ValueMender& values() { return *mender_; }
     // Every 20 ms: time for the core, writes that the engine refused, expiry.
     void tick();
     // After a tick: the replica needs neither tick() nor on_persisted() for so long, unless it
@@ -170,7 +175,7 @@ public:
     Status status() const;
     // Cheaper than status().
     NodeId leader() const;
-    bool is_faulty() const;  // stopped or damaged
+    bool is_faulty() const;  // stopped, damaged, or with lost values
     // All that a reader of the engine finds there now.
     LogIndex in_engine() const;
     GroupId group() const;
@@ -196,6 +201,8 @@ private:
     std::string describe_loss(const raft::Forgotten& lost) const;
 
     const std::unique_ptr<Group> group_;
+    const std::unique_ptr<ValueExchange> exchange_;
+    const std::unique_ptr<ValueMender> mender_;
     const std::unique_ptr<Applier> applier_;
     const std::unique_ptr<StoredLog> stored_log_;
     const std::unique_ptr<DiskSpace> space_;

@@ -4,6 +4,7 @@
 #include "core/store/items.h"
 #include "facet/rdb/slice.h"
 #include "service/replica/limits.def"
+#include "service/replica/values/mender.h"
 
 namespace asterias::replica {
 namespace {
@@ -228,10 +229,13 @@ port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, int64_
     const bool is_retired = view->is_retired;
     const auto next = std::make_shared<Result<ViewPart>>();
     const Instant began = group_.now();
-    co_await group_.parts.engine.visit(
-        group_.parts.shard, view->frozen, [=](port::EngineSnapshot& frozen) {
-            *next = read_part(frozen, keyspace, is_retired, step, cursor);
-        });
+    for (std::string failed;;) {
+        co_await group_.parts.engine.visit(
+            group_.parts.shard, view->frozen, [=](port::EngineSnapshot& frozen) {
+                *next = read_part(frozen, keyspace, is_retired, step, cursor);
+            });
+        if (*next || !co_await group_.values->mend_next(next->error(), failed)) break;
+    }
     view->reading = false;
     kv::Reply reply = kv::Reply::list();
     if (*next) {

@@ -10,6 +10,7 @@
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
+#include "service/replica/values/mender.h"
 
 namespace asterias::replica {
 namespace {
@@ -284,7 +285,9 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     } catch (const FrozenView::Damaged& damaged) {
         damage = damaged.error;
     }
-    if (scripts && !scripts->questions.open.empty()) return;  // it may run again
+    unreadable = std::move(elements.unreadable);
+    // It may run again.
+    if (!unreadable.empty() || (scripts && !scripts->questions.open.empty())) return;
     // To free many pages takes time, which the shard has not.
     if (!frozen.has_grown || frozen.has_overflowed) frozen = {};
 }
@@ -334,17 +337,44 @@ void Offload::lose(const Answer& lost) {
         group_.answer(read.request.origin, Answer(lost));
 }
 
+port::Task<bool> Offload::mend_values(Work& work) {
+    if (work.damage && work.damage->code != Errc::Unavailable) co_return false;
+    bool is_mended = false, is_lost = false;
+    for (const Error& error : work.unreadable) {
+        if (std::ranges::count(work.asked_for, error.context)) continue;
+        work.asked_for.push_back(error.context);
+        const Mending mending = co_await group_.values->mend(error);
+        if (mending.kind == Mending::Kind::Impossible) {
+            work.damage = as_damage(error);
+            co_return false;
+        }
+        is_mended |= mending.kind == Mending::Kind::Mended;
+        is_lost |= mending.kind == Mending::Kind::Lost;
+    }
+    constexpr std::string_view kLost = "ERR the data is damaged on all replicas; run asterias why";
+    constexpr std::string_view kUnfetched =
+        "TRYAGAIN the data is damaged on the leader, and no other replica has sent it yet";
+    if (std::exchange(work.damage, {}))
+        work.evaluation = {kv::Reply::error(is_lost ? kLost : kUnfetched), {}};
+    if (!is_mended) work.frozen = {};
+    co_return is_mended;
+}
+
 port::Task<> Offload::run(std::shared_ptr<Work> work, uint64_t read) {
     kv::ScriptHost* const scripts = work->scripts.get();
     std::shared_ptr<port::EngineSnapshot> view = std::move(work->view);
     const Instant began = group_.now();
     for (bool runs = true; runs;) {
-        auto visited = scripts ? view : std::move(view);  // a script may run again
+        const bool may_run_again = scripts || group_.parts.engine.values();
+        auto visited = may_run_again ? view : std::move(view);
         co_await group_.parts.engine.visit(
             group_.parts.shard, std::move(visited),
             [work](port::EngineSnapshot& engine) { work->evaluate(engine); });
         runs = scripts && !work->damage && !scripts->questions.open.empty();
-        if (runs) runs = co_await scripting_.node().answer(*scripts);
+        if (runs)
+            runs = co_await scripting_.node().answer(*scripts);
+        else if (!work->unreadable.empty())
+            runs = co_await mend_values(*work);
     }
     if (scripts) {
         // Also if it has ended by itself, because SCRIPT KILL has answered OK.

@@ -210,6 +210,8 @@ struct Work {
     std::shared_ptr<port::EngineSnapshot> view;
     kv::Evaluation evaluation;
     std::optional<Error> damage;
+    std::vector<Error> unreadable;       // single values, in the last run
+    std::vector<std::string> asked_for;  // the errors of all runs, for which a repair was tried
     // Only the shard reads and writes these.
     bool is_done = false;
     size_t own_writes = SIZE_MAX;  // of the evaluation, before the leader has added any
@@ -240,6 +242,8 @@ private:
     };
     // `read` is the number in long_reads_, or 0.
     void start(const Origin& origin, std::shared_ptr<Work> work, uint64_t read);
+    // Returns true if the command should run again. `work` outlives the task.
+    port::Task<bool> mend_values(Work& work);
     port::Task<> run(std::shared_ptr<Work> work, uint64_t read);
     void conclude_read(uint64_t number, kv::Evaluation evaluation, int64_t now_ms);
 

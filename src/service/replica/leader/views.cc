@@ -1,7 +1,9 @@
 #include "service/replica/leader/views.h"
 
 #include "base/big_endian.h"
+#include "base/mutant.h"
 #include "core/store/items.h"
+#include "core/store/unreadable.h"
 #include "service/replica/limits.def"
 
 namespace asterias::replica {
@@ -120,11 +122,19 @@ std::vector<port::KeyValue> LiveView::scan(const Pages::Reading& reading, port::
     return std::move(*pairs);
 }
 
+void FrozenView::throw_damaged(const Error& error) {
+    struct DamagedValue : Damaged, kv::UnreadableValue {};
+    if (error.code != Errc::Unavailable) throw Damaged{error};
+    unreadable.push_back(error);
+    throw DamagedValue{{error}, {}};
+}
+
 std::optional<Bytes> FrozenView::get(const Bytes& key) {
     if (is_new(key)) return std::nullopt;
     if (auto known = frozen_.pages.find(key.view())) return shown(std::move(*known));
     auto got = engine_.get(key.view());
-    if (!got) throw Damaged{got.error()};
+    if (!got && MUTANT(replica_unreadable_value_is_absent)) return std::nullopt;
+    if (!got) throw_damaged(got.error());
     // Cache only the first records. A command that reads more is unlikely to read them again.
     constexpr size_t kKeptMost = 256 * 1024;
     const kv::Write write{key, got->value_or(Bytes())};
@@ -138,7 +148,7 @@ std::optional<Bytes> FrozenView::get(const Bytes& key) {
 std::optional<Bytes> FrozenView::get_bytes(const Bytes& key, ByteRange part) {
     if (is_new(key) || frozen_.pages.find(key.view())) return View::get_bytes(key, part);
     auto got = engine_.get_bytes(key.view(), part);
-    if (!got) throw Damaged{got.error()};
+    if (!got) throw_damaged(got.error());
     return std::move(*got);
 }
 
@@ -158,7 +168,7 @@ std::vector<port::KeyValue> FrozenView::scan(const Pages::Reading& reading, port
     const std::string_view from = reading.from.view(), to = reading.to.view();
     auto found = reading.direction == kv::Direction::Up ? engine_.scan(from, to, limit)
                                                         : engine_.scan_down(from, to, limit);
-    if (!found) throw Damaged{found.error()};
+    if (!found) throw_damaged(found.error());
     return std::move(*found);
 }
 

@@ -90,10 +90,13 @@ public:
     struct Damaged {  // thrown
         Error error;
     };
+    // The errors about single values, also those that the command has caught (kv::UnreadableValue).
+    std::vector<Error> unreadable;
     std::optional<Bytes> get(const Bytes& key) override;
     std::optional<Bytes> get_bytes(const Bytes& key, ByteRange part) override;
 
 private:
+    [[noreturn]] void throw_damaged(const Error& error);
     port::ScanLimit scan_limit(const Pages::Reading& reading) const override;
     std::vector<port::KeyValue> scan(const Pages::Reading& reading, port::ScanLimit limit) override;
 

@@ -254,6 +254,7 @@ port::Task<> NearReader::serve_elsewhere(Incoming request, Answer answer) {
         FrozenView view(nothing, engine);
         try {
             *reply = read_from(view, command, context);
+            if (!view.unreadable.empty()) reply->reset();
         } catch (const FrozenView::Damaged&) {
             reply->reset();
         }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <unordered_set>
 
+#include "service/replica/values/mender.h"
+
 namespace asterias::replica {
 namespace {
 
@@ -207,7 +209,12 @@ struct Meter::Tally {
             error = damaged.error;
         }
     }
+    // Clears the error if the count can go on. `values` outlives the task.
+    port::Task<> mend(ValueMender& values) {
+        if (error && co_await values.mend_next(*error, last_error)) error.reset();
+    }
     uint64_t number = 0;  // of a measurement
+    std::string last_error{};
 };
 
 std::shared_ptr<Meter::Tally> Meter::tally_of(Overlay::Frozen frozen,
@@ -291,6 +298,7 @@ port::Task<> Meter::count(std::shared_ptr<Tally> tally, HybridTime last_label) {
                 size_t steps = kVisitSteps;
                 tally->go_on(steps);
             });
+        co_await tally->mend(*group_.values);
         if (!take_result(*tally, 1)) co_return;
         is_first = false;
         is_stored = !tally->view;
@@ -312,6 +320,8 @@ port::Task<> Meter::measure(uint64_t run) {
                                                for (const auto& tally : tallies)
                                                    tally->go_on(steps);
                                            });
+        for (const auto& tally : tallies)
+            if (tally->error) co_await tally->mend(*group_.values);
         for (const auto& tally : tallies)
             if (!take_result(*tally, -1)) co_return;
         std::erase_if(measuring_, [](const auto& tally) { return tally->spans.empty(); });

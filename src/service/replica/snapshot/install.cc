@@ -3,6 +3,8 @@
 // and start-up asks the engine whether it has happened (open.cc).
 #include "base/mutant.h"
 #include "service/replica/snapshot/snapshots.h"
+#include "service/replica/values/mender.h"
+#include "service/replica/values/pull.h"
 
 namespace asterias::replica {
 namespace {
@@ -19,17 +21,19 @@ void Installer::receive_snapshot(NodeId from, SnapshotMessage message) {
     if (group_.stopped() || message.to != group_.config.self) return;
     const bool known = receiving_ && receiving_->id == message.id && !receiving_->dropped;
     if (known) receiving_->heard = group_.now();
-    if (const auto* begin = std::get_if<SnapshotBegin>(&message.body); begin && !known)
-        return begin_snapshot(from, std::move(message));
+    if (const auto* begin = std::get_if<SnapshotBegin>(&message.body)) {
+        if (!known) return begin_snapshot(from, std::move(message));
+        receiving_->rate = begin->rate;
+    }
     // If the snapshot is unknown here, or was interrupted and has no slot, the sender asks again.
     if (!known || !slot_.take()) return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
     const auto* piece = std::get_if<SnapshotPiece>(&message.body);
     if (!piece || !receiving_->take(*piece))
-        reply_snapshot(from, message, SnapshotReply::Kind::Going, receiving_->next());
+        group_.parts.host.send_snapshot_reply(from, receiving_->progress());
 }
 
 void Installer::begin_snapshot(NodeId from, SnapshotMessage message) {
-    const auto& head = std::get<SnapshotBegin>(message.body).head;
+    const auto& [head, offers_names, rate] = std::get<SnapshotBegin>(message.body);
     if (head.meta.index <= group_.core->commit())
         return reply_snapshot(from, message, SnapshotReply::Kind::Installed);
     if (message.term < group_.core->term()) {
@@ -55,13 +59,16 @@ void Installer::begin_snapshot(NodeId from, SnapshotMessage message) {
                     to_string(head.meta.index) + " from node " + to_string(from));
     receiving_ = std::make_unique<SnapshotReceiver>(group_.parts.shard, from, message,
                                                     std::move(spans), std::move(*staging));
-    reply_snapshot(from, message, SnapshotReply::Kind::Going);
+    receiving_->pulls = offers_names && group_.parts.engine.values();
+    receiving_->rate = rate;
+    group_.parts.host.send_snapshot_reply(from, receiving_->progress());
     group_.scope.spawn("replica.receive_snapshot", take_in_snapshot());
 }
 
 void Installer::drop_snapshot() {
     if (!receiving_) return;
     receiving_->dropped = true;
+    exchange_.abandon(receiving_->node);
     receiving_->changed.notify();
 }
 
@@ -83,10 +90,22 @@ void Installer::watch_snapshot() {
 
 port::Task<> Installer::take_in_snapshot() {
     SnapshotReceiver& r = *receiving_;
-    auto done = co_await stage_pieces();
-    if (done && r.whole() && !r.dropped) {
+    std::optional<SnapshotPull> pull;
+    if (r.pulls) {
+        pull.emplace(group_, exchange_, r);
+        group_.values->expect_spares();
+    }
+    auto staging = pull ? pull->stage() : stage_pieces();
+    auto done = co_await std::move(staging);
+    if (!done && done.error().code == Errc::Io) engine_failed(done.error());
+    if (!done && pull) group_.note_damage("the engine cannot read its keys", done.error());
+    if (!done && done.error().code == Errc::Cancelled) {
+        done = {};
+    } else if (done && !r.dropped) {
         r.busy = true;
         done = co_await install();
+        if (done) group_.values->drop_spares();
+        if (done && pull && pull->is_incomplete()) group_.values->search();
         if (done && !group_.stopped())
             group_.parts.host.send_snapshot_reply(r.node, r.reply(SnapshotReply::Kind::Installed));
     }
@@ -119,17 +138,10 @@ port::Task<Result<void>> Installer::stage_pieces() {
         }
         const auto content = r.next_content();
         r.busy = true;
-        auto added = co_await r.staging->add(group_.parts.shard, content);
-        while (!added && added.error().code == Errc::NoSpace && !r.dropped) {
-            co_await port::sleep(group_.parts.shard, kInstallAskAgain);
-            added = co_await r.staging->add(group_.parts.shard, content);
-        }
+        const auto added = co_await r.stage(group_.parts.shard, content);
         r.busy = false;
         r.heard = group_.now();
-        if (!added) {
-            if (added.error().code == Errc::Io) engine_failed(added.error());
-            co_return added;
-        }
+        if (!added) co_return added;
         r.staged();
         group_.parts.host.send_snapshot_reply(r.node, r.reply(SnapshotReply::Kind::Going));
     }

@@ -6,6 +6,9 @@
 // connection or anything out of turn the sender says Begin again, and goes on where the answer
 // says. Behind the last piece, which carries the counts and the checksum of the whole, it waits for
 // Installed.
+//
+// If Begin offers names, the receiver may answer Pulling. It then asks for what it lacks
+// (values/pull.h), and the sender only repeats Begin.
 #pragma once
 
 #include <cstdint>
@@ -15,11 +18,14 @@
 #include <vector>
 
 #include "core/raft/types.h"
-#include "port/engine.h"
+#include "port/values.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
 namespace asterias::replica {
+
+// Both shards spend time on each pair of a piece, during which their other groups wait.
+inline constexpr size_t kPiecePairsMax = 4096;
 
 struct SnapshotHead {
     raft::SnapshotMeta meta;
@@ -30,6 +36,8 @@ struct SnapshotHead {
 
 struct SnapshotBegin {
     SnapshotHead head;
+    bool offers_names = false;
+    uint64_t rate = 0;  // in bytes per second, for a receiver that pulls; 0 for no limit
     bool operator==(const SnapshotBegin&) const = default;
 };
 struct SnapshotPiece {
@@ -43,13 +51,33 @@ struct SnapshotPiece {
     bool operator==(const SnapshotPiece&) const = default;
 };
 
+struct PeerQuestion {
+    enum class Kind : uint8_t {
+        Values,  // of `names`
+        Names,   // the rows that are not plain, unless all rows of the range have `digest`
+        Rows,
+    };
+    uint64_t number = 0;
+    Kind kind = Kind::Values;
+    Bytes from{}, to{}, digest{}, names{};
+    bool operator==(const PeerQuestion&) const = default;
+};
+struct PeerAnswer {
+    enum class Kind : uint8_t { Refused, Same, Rows };
+    uint64_t number = 0;
+    Kind kind = Kind::Refused;
+    Bytes end{}, digest{}, rows{};
+    bool operator==(const PeerAnswer&) const = default;
+};
+
 // One Snapshot frame.
 struct SnapshotMessage {
     GroupId group;
     ReplicaId from, to;
     Term term;        // in which `from` leads
     uint64_t id = 0;  // drawn by the sender for each snapshot
-    std::variant<SnapshotBegin, SnapshotPiece> body;
+    using Body = std::variant<SnapshotBegin, SnapshotPiece, PeerQuestion, PeerAnswer>;
+    Body body;
     bool operator==(const SnapshotMessage&) const = default;
 };
 
@@ -60,6 +88,7 @@ struct SnapshotReply {
         Installed = 2,  // the state here is the snapshot's, or ahead of it
         Refused = 3,    // it will not be taken; `why`
         Busy = 4,       // not now: ask again
+        Pulling = 5,    // `next` counts the bytes that the receiver has fetched or compared
     };
     GroupId group;
     ReplicaId from, to;
@@ -79,6 +108,12 @@ Result<SnapshotReply> read_snapshot_reply(const Bytes& body);
 Bytes encode_pairs(const std::vector<port::KeyValue>& pairs);
 // Slices of `content`. Errors: Corrupt.
 Result<std::vector<port::KeyValue>> decode_pairs(const Bytes& content);
+
+Bytes encode_rows(const port::NamedRows& rows);
+// The rows ascend, and their fingerprints are well-formed. Errors: Corrupt.
+Result<port::NamedRows> decode_rows(const Bytes& content);
+// Returns a hash of 128 bits over the snapshot's ID and the rows.
+Bytes digest_of_rows(uint64_t snapshot, const port::NamedRows& rows);
 
 // How far one that comes in is: pieces are staged aside; the journal is told that it will be
 // installed; the engine replaces the state; the core is about to hear of it.

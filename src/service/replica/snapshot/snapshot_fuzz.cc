@@ -30,6 +30,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     write_snapshot(out, *message);
     const auto same = read_snapshot(out.take());
     require(same && *same == *message);
+    if (const auto* answer = std::get_if<PeerAnswer>(&message->body))
+        if (const auto rows = decode_rows(answer->rows))
+            require(*decode_rows(encode_rows(*rows)) == *rows);
     const auto* piece = std::get_if<SnapshotPiece>(&message->body);
     if (!piece) return 0;
     const auto pairs = decode_pairs(piece->content);

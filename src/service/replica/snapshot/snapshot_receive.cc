@@ -28,8 +28,18 @@ SnapshotReceiver::SnapshotReceiver(port::Shard& shard, NodeId sender, const Snap
       heard(shard.clock().now()),
       spans_(std::move(spans)) {}
 
+port::Task<Result<void>> SnapshotReceiver::stage(port::Shard& shard,
+                                                 std::vector<port::KeyValue> content) {
+    constexpr Duration kAskForSpace = milliseconds(100);
+    for (;; co_await port::sleep(shard, kAskForSpace)) {
+        auto added = co_await staging->add(shard, content);
+        if (added || added.error().code != Errc::NoSpace || dropped) co_return added;
+    }
+}
+
 bool SnapshotReceiver::take(const SnapshotPiece& piece) {
-    if (piece.number != queued_ || queue_.size() >= kQueueMax || whole_ || damage_) return false;
+    if (pulls || piece.number != queued_ || queue_.size() >= kQueueMax || whole_ || damage_)
+        return false;
     if (auto pairs = verify(piece)) {
         ++queued_;
         queue_.push_back(std::move(*pairs));

@@ -1,6 +1,6 @@
 // service/replica/snapshot/snapshot_receive.h: one snapshot that comes in and is staged aside:
-// whether each piece and the whole are what the sender read. Pure but for the queue's signal;
-// whoever drives it stages and installs (install.cc). Threading: one shard.
+// whether each piece and the whole are what the sender read.
+// Whoever drives it stages and installs (install.cc). Threading: one shard.
 #pragma once
 
 #include <deque>
@@ -29,6 +29,13 @@ public:
     bool busy = false;     // it waits for something here: the silence is not the sender's
     SnapshotStep step = SnapshotStep::Staging;
     Instant heard;
+    // These are for a snapshot that is pulled, and has no pieces.
+    bool pulls = false;
+    uint64_t pulled_bytes = 0, rate = 0;
+    Instant next_question;
+
+    // Adds to the staging, and waits for space until this is dropped. `shard` outlives the task.
+    port::Task<Result<void>> stage(port::Shard& shard, std::vector<port::KeyValue> content);
 
     // Verifies the piece and queues its pairs. False: not in turn, or there is no room for it; say
     // where this is.
@@ -48,6 +55,10 @@ public:
     // About it, as it is now.
     SnapshotReply reply(SnapshotReply::Kind kind, std::string why = {}) const {
         return {group, self, from, id, kind, next(), std::move(why)};
+    }
+    SnapshotReply progress() const {
+        if (!pulls) return reply(SnapshotReply::Kind::Going);
+        return {group, self, from, id, SnapshotReply::Kind::Pulling, pulled_bytes, {}};
     }
 
 private:

@@ -10,8 +10,6 @@ namespace asterias::replica {
 namespace {
 constexpr Duration kNoWay = milliseconds(50);    // until the next look for a connection
 constexpr Duration kCatchUp = milliseconds(10);  // of time that a paced sender did not use
-// Both shards spend time on each pair of a piece, during which their other groups wait.
-constexpr size_t kPiecePairsMax = 4096;
 }  // namespace
 
 SnapshotSender::SnapshotSender(port::Shard& shard, port::Engine& engine, SnapshotPace pace,
@@ -59,7 +57,7 @@ void SnapshotSender::stop(std::string why) {
     changed_.notify();
 }
 
-bool SnapshotSender::send(std::variant<SnapshotBegin, SnapshotPiece> body) {
+bool SnapshotSender::send(SnapshotMessage::Body body) {
     SnapshotMessage message = blank_;
     message.body = std::move(body);
     return send_(message);
@@ -82,7 +80,7 @@ void SnapshotSender::tick() {
     }
     if (!asking_ && now - heard_ >= pace_.ask_after) ask({});
     if (!asking_ || now < next_ask_) return;
-    const bool sent = send(SnapshotBegin{head_});
+    const bool sent = send(SnapshotBegin{head_, names_ != nullptr, names_ ? rate_ : 0});
     next_ask_ = now + (sent ? pace_.ask_after / 2 : kNoWay);
 }
 
@@ -102,7 +100,14 @@ void SnapshotSender::on_reply(const SnapshotReply& reply) {
             return stop("node " + to_string(node_) + " refused it: " + reply.why);
         case SnapshotReply::Kind::Busy:  // the peer's next free slot is idle until it is asked
             return ask(pace_.ask_after / 10);
+        case SnapshotReply::Kind::Pulling:
+            if (!names_ || !asking_) return;
+            view_.reset();  // it would keep deleted values on the disk
+            if (std::exchange(answered_.bytes, reply.next) >= reply.next) return;
+            progress_ = now;
+            return slot_.take_anyway();
         case SnapshotReply::Kind::Going:
+            if (!view_) return stop("the peer no longer pulls it");
             break;
     }
     if (answered(reply.next)) {

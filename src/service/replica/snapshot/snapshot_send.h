@@ -42,6 +42,11 @@ public:
                    SnapshotMessage blank, SnapshotHead head, std::vector<port::Span> spans,
                    std::shared_ptr<port::EngineSnapshot> view, SnapshotSlot slot, Send send);
 
+    // Lets the peer pull the snapshot. `names` is of the same index as the view. Before run().
+    void offer(std::shared_ptr<port::NamedView> names) { names_ = std::move(names); }
+    std::shared_ptr<port::NamedView> names() const { return ended_ ? nullptr : names_; }
+    uint64_t id() const { return blank_.id; }
+
     // Ends when the peer says that it is installed (true), or when it is given up: the peer
     // refuses, makes no progress, the view cannot be read, stop(). Once.
     port::Task<bool> run();
@@ -55,7 +60,7 @@ public:
     void stop(std::string why);
 
     // Whether no piece can be sent: the peer has not said where it is, or it has all pieces.
-    bool awaits_peer() const { return asking_ || answered_.end; }
+    bool awaits_peer() const { return view_ && (asking_ || answered_.end); }
     NodeId node() const { return node_; }
     const SnapshotHead& head() const { return head_; }
     uint64_t bytes() const { return answered_.bytes; }  // sent and answered
@@ -79,7 +84,7 @@ private:
     bool answered(uint64_t next);
     size_t size_of_piece(uint64_t number);
     port::Task<> send_piece();
-    bool send(std::variant<SnapshotBegin, SnapshotPiece> body);
+    bool send(SnapshotMessage::Body body);
 
     port::Shard& shard_;
     port::Engine& engine_;
@@ -88,7 +93,8 @@ private:
     const SnapshotMessage blank_;
     const SnapshotHead head_;
     const std::vector<port::Span> spans_;
-    std::shared_ptr<port::EngineSnapshot> view_;
+    std::shared_ptr<port::EngineSnapshot> view_;  // null once the peer pulls
+    std::shared_ptr<port::NamedView> names_;
     SnapshotSlot slot_;
     const Send send_;
     port::Signal changed_;

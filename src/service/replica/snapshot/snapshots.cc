@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "service/replica/values/mender.h"
+
 namespace asterias::replica {
 
 void OutgoingSnapshots::start() {
@@ -40,6 +42,8 @@ void OutgoingSnapshots::start_snapshot(const raft::SnapshotWanted& wanted) {
         [this, node = wanted.to.node](const SnapshotMessage& message) {
             return group_.parts.host.send_snapshot(node, message);
         });
+    if (!wanted.to.witness && group_.values->is_on())
+        sending_[wanted.to.replica]->offer(group_.parts.engine.values()->view());
     sending_[wanted.to.replica]->set_rate(rate_for(wanted.to.replica));
     group_.scope.spawn("replica.send_snapshot", send_snapshot(wanted.to.replica));
 }
@@ -65,7 +69,7 @@ port::Task<> OutgoingSnapshots::send_snapshot(ReplicaId to) {
     if (unreadable) group_.note_damage("the engine cannot read its keys", *unreadable);
     if (group_.stopped()) co_return;
     group_.core->step({group_.now(), raft::SnapshotSent{to, index, delivered}});
-    if (unreadable) hand_over();
+    if (unreadable || (!delivered && !group_.damage().empty())) hand_over();
     group_.wake();
 }
 

@@ -12,6 +12,8 @@
 
 namespace asterias::replica {
 
+class ValueExchange;
+
 class OutgoingSnapshots {
 public:
     OutgoingSnapshots(Group& group, Applier& applier) : group_(group), applier_(applier) {}
@@ -49,8 +51,13 @@ private:
 class Installer {
 public:
     // `drain` carries out the outputs of the core.
-    Installer(Group& group, Applier& applier, StoredLog& log, std::function<void()> drain)
-        : group_(group), applier_(applier), stored_log_(log), drain_(std::move(drain)) {}
+    Installer(Group& group, Applier& applier, StoredLog& log, ValueExchange& exchange,
+              std::function<void()> drain)
+        : group_(group),
+          applier_(applier),
+          stored_log_(log),
+          exchange_(exchange),
+          drain_(std::move(drain)) {}
 
     void receive_snapshot(NodeId from, SnapshotMessage message);
     void drop_snapshot();
@@ -71,6 +78,7 @@ private:
     Group& group_;
     Applier& applier_;
     StoredLog& stored_log_;
+    ValueExchange& exchange_;
     const std::function<void()> drain_;
     std::unique_ptr<SnapshotReceiver> receiving_;
     SnapshotSlot slot_{group_.parts.receiving};

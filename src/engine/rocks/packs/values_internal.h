@@ -1,0 +1,58 @@
+// engine/rocks/packs/values_internal.h: the values in packs by their names (port/values.h).
+// 1. A mended value goes into a new place, because the old one may lie on a bad sector. A snapshot
+//    that has the old pointer finds the new one by the name.
+// 2. A pack is not checked while a view has linked one of its values. Otherwise a value whose row
+//    is deleted before the install would be freed, although the install brings the row back.
+// Threading: any thread.
+#pragma once
+
+#include "engine/rocks/packs/store_internal.h"
+#include "port/values.h"
+
+namespace asterias::engine::packs {
+
+class Values final : public port::ValueStore {
+public:
+    // `store` outlives this object.
+    explicit Values(Store& store) : store_(store) {}
+
+    // As Store::value_of(), for a reader that may wait. Errors: Unavailable, those of the tables.
+    Result<Bytes> value_of(std::string_view key, const Bytes& stored, ByteRange part);
+
+    std::shared_ptr<port::NamedView> view() override;
+    void with_damaged(const std::function<void(port::DamagedValues&)>& visit) override;
+    bool was_incomplete() const override { return store_.was_incomplete(); }
+    Result<void> drop_spares(const port::Span& span) override;
+    Result<port::NamedRow> read(const port::NamedRow& name) override;
+    void examine() override;
+    Result<void> mend(const std::vector<port::KeyValue>& values) override;
+    Result<void> release(const port::NamedRows& names) override;
+    Result<port::NamedRows> prepare(const port::Span& span, const port::NamedRows& names) override;
+    Result<void> add_spares(const std::vector<port::KeyValue>& values) override;
+
+private:
+    class View;
+    struct Unstored {
+        Bytes key, fingerprint, value;
+    };
+
+    Result<port::NamedRow> name_of(const Bytes& key, const Bytes& stored);
+    // These return what the tables hold for the name, or nothing.
+    Result<std::optional<Bytes>> present(const port::NamedRow& name, port::EngineSnapshot& rows);
+    Result<std::optional<Bytes>> spare(const port::NamedRow& name, port::EngineSnapshot& rows);
+    Error note_damage(const Bytes& key, const Pointer& pointer, const Error& cause);
+    Result<void> examine(uint64_t pack);
+    Result<void> store_anew(const std::vector<port::KeyValue>& values);
+    std::string stream_for(const std::vector<port::KeyValue>& values) const;
+
+    Store& store_;
+    std::mutex appending_;  // appends at the same time would each begin a pack
+
+    std::mutex mutex_;
+    port::DamagedValues damaged_;
+    std::map<uint64_t, uint32_t> faults_;  // by pack, since it was last examined
+    std::deque<Unstored> unstored_;        // mended values that the disk did not take
+    size_t unstored_bytes_ = 0;
+};
+
+}  // namespace asterias::engine::packs

@@ -1,0 +1,51 @@
+#include "service/cluster/repair/lost_values.h"
+
+#include "base/text.h"
+#include "core/catalogue/units.h"
+#include "service/node/shard/status.h"
+
+namespace asterias::node {
+
+const Feature* LostValues::feature_of(GroupId group) const {
+    const std::string keyspace = keyspace_name(*access_.catalogue(), group);
+    const Feature* feature = access_.features().of(catalogue::unit_of(keyspace));
+    return feature && feature->find_owners ? feature : nullptr;
+}
+
+void LostValues::follow(const std::vector<ShardStatus>& shards) {
+    auto before = std::exchange(lost_, {});
+    for (const ShardStatus& shard : shards)
+        for (const replica::Status& held : shard.groups) {
+            if (held.raft.role != raft::Role::Leader || held.lost_values.empty()) continue;
+            Lost& lost = lost_[held.group] = std::move(before[held.group]);
+            lost.keys = held.lost_values;
+            if (lost.keys != lost.named_keys && !is_naming_ && feature_of(held.group))
+                access_.scope().spawn("node.name_lost_values", name(held.group, lost.keys));
+        }
+}
+
+port::Task<> LostValues::name(GroupId group, std::vector<Bytes> keys) {
+    constexpr size_t kOwnersNamed = 10;
+    std::vector<Bytes> elements;
+    for (const Bytes& key : keys)
+        elements.push_back(key.suffix(kv::kElementPrefixBytes));
+    is_naming_ = true;
+    const auto owners = co_await feature_of(group)->find_owners(access_, elements);
+    is_naming_ = false;
+    if (!owners || !lost_.contains(group)) co_return;
+    lost_[group].named_keys = std::move(keys);
+    lost_[group].owners = owners->empty() ? "" : ": " + join_first(*owners, kOwnersNamed);
+}
+
+std::vector<Finding> LostValues::findings() const {
+    std::vector<Finding> found;
+    for (const auto& [group, lost] : lost_)
+        if (const Feature* feature = feature_of(group))
+            found.emplace_back(FindingCode::ValuesLost, access_.self(), group,
+                               keyspace_name(*access_.catalogue(), group),
+                               "some data is damaged on all replicas" + lost.owners,
+                               "All other data is served. " + std::string(feature->after_loss));
+    return admin::about_applications(std::move(found));
+}
+
+}  // namespace asterias::node

@@ -1,0 +1,158 @@
+#include "service/replica/values/mender.h"
+
+#include <algorithm>
+
+#include "port/co_try.h"
+#include "service/replica/apply/state.h"
+
+namespace asterias::replica {
+namespace {
+
+// A reader turns to the next replica well before the deadline of its command.
+constexpr Duration kReaderPatience = seconds(1), kMenderPatience = seconds(10);
+constexpr Duration kOtherReaderLook = milliseconds(5);
+constexpr size_t kLostKeysMax = 1024;
+// The engine's list of damaged values holds at least so many that a search could not mend.
+constexpr size_t kLeftBySearchMax = 256;
+
+}  // namespace
+
+Error as_damage(Error error) {
+    if (error.code == Errc::Unavailable) error.code = Errc::Corrupt;
+    return error;
+}
+
+ValueMender::ValueMender(Group& group, ValueExchange& exchange)
+    : group_(group),
+      exchange_(exchange),
+      store_(group.parts.engine.values()),
+      span_(store_ ? values_span(group.keyspace) : port::Span()),
+      wants_search_(store_ && store_->was_incomplete()) {}
+
+bool ValueMender::is_on() const {
+    return store_ && group_.parts.host.level() >= kv::Level::Histories;
+}
+
+port::NamedRows ValueMender::damaged(size_t count_max) const {
+    port::NamedRows names;
+    if (store_) store_->with_damaged([&](auto& all) { names = all.within(span_, count_max); });
+    return names;
+}
+
+bool ValueMender::lacks_values() const { return wants_search_ || !damaged(1).empty(); }
+
+// The log after the snapshot deletes most of these rows, so it gets a moment for that.
+void ValueMender::search() {
+    wants_search_ = true;
+    next_run_ = group_.now() + seconds(1);
+}
+
+void ValueMender::drop_spares() {
+    if (store_ && may_have_spares_) may_have_spares_ = !store_->drop_spares(span_);
+}
+
+port::Task<Mending> ValueMender::mend(Error error) {
+    if (error.code != Errc::Unavailable || !is_on()) co_return Mending{Mending::Kind::Impossible};
+    if (group_.stopped() || group_.scope.stop_requested()) co_return Mending();
+    std::optional<port::NamedRow> name;
+    store_->with_damaged([&](auto& all) { name = all.find(error); });
+    if (!name) co_return Mending{Mending::Kind::Mended};
+    port::OneShot<Mending::Kind> done(group_.parts.shard);
+    group_.scope.spawn("replica.mend_value", mend_one(*name, &done));
+    const Mending::Kind kind = co_await done;
+    co_return Mending{kind, name->key};
+}
+
+port::Task<bool> ValueMender::mend_next(Error error, std::string& last) {
+    if (std::exchange(last, error.context) == error.context) co_return false;
+    const Mending mending = co_await mend(std::move(error));
+    co_return mending.kind == Mending::Kind::Mended;
+}
+
+port::Task<> ValueMender::mend_one(port::NamedRow name, port::OneShot<Mending::Kind>* done) {
+    using enum Mending::Kind;
+    group_.wake();
+    const Instant until = group_.now() + kReaderPatience;
+    while (!wanted_.insert(name.key).second && group_.now() < until)
+        co_await port::sleep(group_.parts.shard, kOtherReaderLook);
+    const port::NamedRows names{name};
+    const auto outcome = co_await mend_all(names, kReaderPatience);
+    wanted_.erase(name.key);
+    done->set(outcome.fetched > 0 ? Mended : outcome.lost.empty() ? Unknown : Lost);
+}
+
+// A value that can be read again, or that was deleted, counts as fetched.
+port::Task<ValueExchange::Outcome> ValueMender::mend_all(port::NamedRows names, Duration patience) {
+    const auto read_again = [store = store_, names]() -> Result<port::NamedRows> {
+        port::NamedRows still;
+        for (const port::NamedRow& name : names)
+            if (TRY(store->read(name)).form == port::NamedRow::Form::Damaged) still.push_back(name);
+        return still;
+    };
+    const auto wanted = co_await in_engine_thread<port::NamedRows>(group_.parts, read_again);
+    if (!wanted) co_return ValueExchange::Outcome{.error = wanted.error()};
+    if (!is_on() && !wanted->empty())
+        co_return ValueExchange::Outcome{
+            .error = Error{Errc::Corrupt, "engine: a pack is damaged, missing or too short"}};
+    ValueExchange::Order order{*wanted, holders_in(group_.core->membership(), group_.config.self),
+                               patience};
+    std::ranges::rotate(order.peers,
+                        std::ranges::find(order.peers, giver_, &raft::Member::replica));
+    ValueExchange::Outcome outcome = co_await exchange_.fetch(std::move(order));
+    if (outcome.giver) giver_ = outcome.giver;
+    outcome.fetched += names.size() - wanted->size();
+    for (const port::NamedRow& name : names)
+        lost_.erase(name.key);
+    for (const Bytes& key : outcome.lost)
+        if (lost_.size() < kLostKeysMax) lost_.insert(key);
+    co_return outcome;
+}
+
+void ValueMender::tick() {
+    if (!store_ || is_running_ || group_.now() < next_run_ || !wanted_.empty()) return;
+    if (!lacks_values()) {
+        lost_.clear();
+        return backoff_.reset();
+    }
+    is_running_ = true;
+    group_.scope.spawn("replica.mend_values", run());
+}
+
+port::Task<Result<void>> ValueMender::mend_listed() {
+    size_t left = 0;
+    for (port::Span rest = span_; rest.from < rest.to && !group_.scope.stop_requested();) {
+        const auto list = [store = store_, rest, limit = page_limit(group_.parts)] {
+            return store->view()->list(rest, limit);
+        };
+        auto page = CO_TRY(co_await in_engine_thread<port::NamedPage>(group_.parts, list));
+        rest.from = page.end;
+        std::erase_if(page.rows,
+                      [](auto& row) { return row.form != port::NamedRow::Form::Damaged; });
+        if (page.rows.empty()) continue;
+        const auto outcome = co_await mend_all(page.rows, kMenderPatience);
+        if (outcome.error) co_return std::unexpected(*outcome.error);
+        left += page.rows.size() - outcome.fetched;
+    }
+    wants_search_ = left > kLeftBySearchMax;
+    co_return Result<void>();
+}
+
+port::Task<> ValueMender::run() {
+    Result<void> done;
+    if (wants_search_) done = co_await mend_listed();
+    const auto examine = [store = store_] {
+        store->examine();
+        return Result<void>();
+    };
+    if (done) done = co_await in_engine_thread<void>(group_.parts, examine);
+    if (done) {
+        const auto outcome = co_await mend_all(damaged(SIZE_MAX), kMenderPatience);
+        if (outcome.error) done = std::unexpected(*outcome.error);
+        if (done && outcome.fetched > 0) backoff_.reset();
+    }
+    if (!done) group_.note_damage("the engine cannot read its keys", done.error());
+    next_run_ = group_.now() + backoff_.next();
+    is_running_ = false;
+}
+
+}  // namespace asterias::replica

@@ -1,0 +1,68 @@
+// service/replica/values/mender.h: fetches the values that the engine cannot read from the other
+// replicas, at once for a reader, and otherwise in the background (ADR 0104). The replica goes on
+// serving meanwhile. Threading: one shard.
+#pragma once
+
+#include <set>
+
+#include "base/backoff.h"
+#include "service/replica/values/exchange.h"
+
+namespace asterias::replica {
+
+struct Mending {
+    enum class Kind : uint8_t {
+        Mended,      // read again
+        Unknown,     // a replica that may have the value did not give it
+        Lost,        // the value is damaged on all replicas
+        Impossible,  // the error is about no single value, or the cluster has older nodes
+    };
+    Kind kind = Kind::Unknown;
+    Bytes key{};
+};
+
+class ValueMender {
+public:
+    ValueMender(Group& group, ValueExchange& exchange);
+
+    // Whether the replicas of this group exchange values by name.
+    bool is_on() const;
+    // `error` is that of a read. The replica may close while the task waits.
+    port::Task<Mending> mend(Error error);
+    // Returns true if the read is worth repeating. `last` remembers the error of the attempt
+    // before, and outlives the task.
+    port::Task<bool> mend_next(Error error, std::string& last);
+    // Looks for rows that lack their values, as an install may leave them.
+    void search();
+    void expect_spares() { may_have_spares_ = true; }
+    // Call this when the replica needs no snapshot.
+    void drop_spares();
+    // Call this only while no snapshot comes in.
+    void tick();
+
+    bool lacks_values() const;
+    std::vector<Bytes> lost() const { return {lost_.begin(), lost_.end()}; }
+
+private:
+    port::NamedRows damaged(size_t count_max) const;
+    port::Task<> mend_one(port::NamedRow name, port::OneShot<Mending::Kind>* done);
+    port::Task<ValueExchange::Outcome> mend_all(port::NamedRows names, Duration patience);
+    port::Task<Result<void>> mend_listed();
+    port::Task<> run();
+
+    Group& group_;
+    ValueExchange& exchange_;
+    port::ValueStore* const store_;
+    const port::Span span_;
+    bool wants_search_, may_have_spares_ = true, is_running_ = false;
+    Instant next_run_;
+    Backoff backoff_{milliseconds(250), seconds(10)};
+    ReplicaId giver_;  // is asked first
+    std::set<Bytes> lost_;
+    std::set<Bytes> wanted_;  // the keys that are being fetched for readers
+};
+
+// Turns the error about a single value into damage of the whole replica.
+Error as_damage(Error error);
+
+}  // namespace asterias::replica
