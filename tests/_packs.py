@@ -28,7 +28,7 @@ def hand_over(cluster, prefix, node):
 
     def leads_all():
         groups = [one for one in node.status()["groups"] if one["keyspace"].startswith(prefix)]
-        others = [one["keyspace"] for one in groups if one["role"] != "leader"]
+        others = [one["keyspace"] for one in groups if one["leader"] != number]
         for name in others:
             words = ["--keyspace", name, "--node", number, "--node-address", door]
             run("replica", "transfer", "--no-wait", *words)

@@ -113,7 +113,7 @@ TEST(Scenario, EveryErrorNamesFileLineAndWord) {
         {"at 1s cut a>b\n", "f.txt:1: 'a>b' of at cut is not a link, n1>n2"},
         {"at 1s rot leader what=journal\n", "f.txt:1: 'leader' of at rot is not a node, n1"},
         {"at 1s rot n1\n",
-         "f.txt:1: at rot needs what=, one of record, journal, recent, engine, write, any"},
+         "f.txt:1: at rot needs what=, one of record, value, journal, recent, engine, write, any"},
         {"at 1s pause n1 lose=1\n", "f.txt:1: unknown parameter 'lose' of at pause; known: for"},
         {"script every=1s\nscript every=1s\n", "f.txt:2: a second script line"},
         {"fault net loss=1.5\n",

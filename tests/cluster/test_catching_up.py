@@ -76,7 +76,8 @@ def test_a_new_replica_goes_on_after_its_restart_and_with_another_leader(start_c
     hand_over(cluster, "@topics.", first)
     door = "{}:{}".format(*first.http)
     words = ["--keyspace", group_on(first)["keyspace"], "--node", 3, "--node-address", door]
-    poll(lambda: run("replica", "remove", "--force", *words).returncode == DONE, PATIENCE, "removal")
+    removal = ["replica", "remove", "--force", *words]
+    poll(lambda: run(*removal).returncode == DONE, PATIENCE, "the removal")
     records = append(first, 1, 24)
     shorten_logs(cluster, first, second)
 

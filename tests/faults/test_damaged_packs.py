@@ -5,11 +5,12 @@ import random
 
 import pytest
 from _cli import CHECK_FAILED, DONE, asterias, await_why, finished, told
-from _cluster import PATIENT
+from _cluster import PATIENT, Cluster
 from _damage import flip
 from _kafka import read_all, servers
 from _locks import surely
 from _packs import hand_over, packs_of, place_of
+from _sandbox import put_on_volumes
 from _tap import PATIENCE, poll
 from _topics import read, values
 
@@ -103,7 +104,7 @@ def test_a_value_that_no_replica_has_fails_alone_and_is_named(start_cluster, nod
     assert "damaged" in str(surely(node, "TOPIC.READ", "orders", "FROM", 4))
     surely(node, "TOPIC.APPEND", "orders", "later")
     assert values(read(node, "orders", "FROM", 5)) == [*records[5:], b"later"]
-    assert "damaged on all replicas" in str(surely(node, "FILE.GET", "b/lost"))
+    assert surely(node, "FILE.GET", "b/lost").code == "CORRUPT"
     assert surely(node, "FILE.GET", "b/whole") == whole
     await_why(node, CHECK_FAILED, "offset 4 in partition 0 of the topic orders", "b/lost")
     report = told(node, "verify", code=CHECK_FAILED)["keyspaces"]
@@ -111,6 +112,39 @@ def test_a_value_that_no_replica_has_fails_alone_and_is_named(start_cluster, nod
 
     surely(node, "TOPIC.DELETE", "orders")
     poll(lambda: b"@topics" not in finished(node, "why").stdout, PATIENCE, "no such finding")
+
+
+def test_packs_that_are_deleted_under_a_running_node_are_saved(start_cluster):
+    cluster = start_cluster(nodes=1, options=PATIENT)
+    (node,) = cluster.nodes
+    records = append(node, 5)
+    asterias(node, "verify")
+    for path in packs_of(node):
+        path.unlink()
+    records += append(node, 5)
+    stop(cluster, node)
+    cluster.revive(node)
+    assert values(read(node, "orders", "COUNT", 10)) == records
+
+
+@pytest.mark.long
+@pytest.mark.namespaces
+def test_a_repair_that_a_full_disk_cannot_store_is_not_called_done(start_cluster):
+    cluster = Cluster(options=PATIENT)
+    volume = put_on_volumes(cluster, 600)[1]
+    first, full, third = start_cluster(cluster).nodes
+    content = upload(first, "file", 1)
+    asterias(first, "verify")
+    volume.fill(MIB // 2)
+    flip(*place_of(full, content))
+    assert finished(first, "verify").returncode != DONE
+    await_why(first, CHECK_FAILED, "cannot read some of its data")
+
+    for node in first, third:  # now only the memory of one node has the chunk
+        flip(*place_of(node, content))
+    volume.clear()
+    poll(lambda: finished(first, "verify").returncode == DONE, PATIENCE, "equal copies")
+    assert all(place_of(node, content) for node in cluster.nodes)
 
 
 def test_a_backup_fetches_what_its_leader_cannot_read(start_cluster, tmp_path):
@@ -126,6 +160,7 @@ def test_a_backup_fetches_what_its_leader_cannot_read(start_cluster, tmp_path):
 
 
 def test_why_says_how_long_a_slow_scrub_takes(start_cluster):
-    node = start_cluster(nodes=1, options=["--scrub-rate", "1KiB", "--scrub-interval", "1h"]).nodes[0]
+    options = ["--scrub-rate", "1KiB", "--scrub-interval", "1h"]
+    node = start_cluster(nodes=1, options=options).nodes[0]
     upload(node, "file", 8)
     await_why(node, DONE, "a pass of the scrub takes about 3 hours", "scrub-rate to 1MiB")

@@ -169,7 +169,8 @@ private:
     }
     std::optional<int> judge(const json::Value& reply) {
         const GroupMembers& group = seen_.emplace(admin::from_json<GroupMembers>(reply));
-        if (group.settled && reached(group)) return finish("done");
+        if ((group.settled || change_.what == What::Transfer) && reached(group))
+            return finish("done");
         const std::string line = catching_up(group, change_.node.value);
         if (std::exchange(told_, line) != line && !line.empty()) call_.caller.tell(line);
         idle_looks_ = group.settled && !progress_.done ? idle_looks_ + 1 : 0;

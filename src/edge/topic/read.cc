@@ -238,7 +238,9 @@ Result<> TopicRead::collect(const Share& share, const topic::Fetched::Item& fetc
     if (fetched.position.refusal == topic::Refusal::UnknownPartition)
         return std::unexpected(no_topic(topic_->name));
     if (fetched.position.refusal == topic::Refusal::Unreadable)
-        return fail(Errc::Corrupt, "ERR " + std::string(describe(fetched.position.refusal)));
+        return fail(Errc::Corrupt, "CORRUPT partition " + std::to_string(share.partition) +
+                                       ", offset " + std::to_string(offset) + ": " +
+                                       std::string(describe(fetched.position.refusal)));
     if (follow_start(share.partition, fetched.position)) return {};
     TRY(check_offset(share.partition, offset, fetched.position));
     const auto consumed = topic::consume(fetched, offset, share.count);

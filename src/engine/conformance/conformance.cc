@@ -364,7 +364,7 @@ void Sequence::check_range(const State& state, port::Direction direction, const 
         const auto answer = scan(from, to, limit);
         if (std::holds_alternative<port::WouldBlock>(answer)) return saw(Seen::RangeWouldBlock);
         if (const auto* error = std::get_if<Error>(&answer)) {
-            if (damaged_ && error->code == Errc::Corrupt) return saw(Seen::DamageReported);
+            if (is_damage(*error)) return saw(Seen::DamageReported);
             return wrong("scan of a range: " + error->describe());
         }
         const auto& pairs = std::get<std::vector<KeyValue>>(answer);

@@ -1,5 +1,5 @@
-// The twin of the packs: values by name (port/values.h). A row that lacks its value holds a mark and
-// the fingerprint, and the spares are rows behind all others.
+// The twin of the packs: values by name (port/values.h). A row that lacks its value holds a mark
+// and the fingerprint, and the spares are rows behind all others.
 #include "engine/mem/store_internal.h"
 
 namespace asterias::engine {

@@ -112,6 +112,8 @@ Refusal refusal_in_error(const kv::Reply& error) {
             return Refusal::NotFinalized;
         case errors::Unknown:
             return Refusal::Unknown;
+        case errors::Corrupt:
+            return Refusal::Damaged;
         case errors::OutOfMemory:
         case errors::DiskFull:
             return Refusal::Full;

@@ -39,7 +39,8 @@ std::string_view describe(Refusal refusal) {
         case Refusal::UnknownPartition:
             return "there is no such topic, or it has no such partition";
         case Refusal::Unreadable:
-            return "the batch at this offset is damaged, and no replica has sent it; run asterias why";
+            return "the batch at this offset is damaged, and no replica has sent it; "
+                   "run asterias why";
         case Refusal::BadTime:
             return "the time of a record is further from the present than the topic's "
                    "message.timestamp.before.max.ms or message.timestamp.after.max.ms allows";

@@ -4,8 +4,8 @@
 
 #include "base/check.h"
 #include "core/collection/facet_store.h"
+#include "core/collection/unreadable.h"
 #include "core/store/lease.h"
-#include "core/store/unreadable.h"
 #include "facet/topic/import.h"
 #include "facet/topic/log.h"
 #include "facet/topic/producer_list.h"

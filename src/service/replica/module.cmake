@@ -1,7 +1,7 @@
 module(CATCHES
        WARM values
-       DEPS base wire wire/xxh3 port core/dial core/raft core/store facet/types core/session core/catalogue
+       DEPS base wire port core/dial core/raft core/store facet/types core/session core/catalogue
             core/feed core/recovery core/standby core/transaction facet/all facet/script
-            core/site facet/rdb journal
+            core/collection wire/xxh3 core/site facet/rdb journal
             service/execute service/forward service/questions
        TEST_DEPS core/stream runtime/sim engine/mem)

@@ -26,8 +26,8 @@ struct Digest {
     bool operator==(const Digest&) const = default;
 };
 
-// Calls `each`, if it is given, with every record that counts. The keys in `left_out` ascend, and are
-// left out. Errors: those of the view.
+// Calls `each`, if it is given, with every record that counts. The keys in `left_out` ascend, and
+// are left out. Errors: those of the view.
 Result<Digest> digest_of(port::EngineSnapshot& view, GroupId group, const SliceBounds& slice,
                          const std::function<void(const port::KeyValue&)>& each = {},
                          const std::vector<Bytes>& left_out = {});

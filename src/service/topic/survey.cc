@@ -363,6 +363,7 @@ port::Task<Result<std::vector<std::string>>> find_topics_of(ClusterAccess& acces
     TopicSurveyor surveyor(access);
     CO_TRY(co_await surveyor.read_topics(""));
     std::vector<std::string> owners;
+    owners.reserve(batches.size());
     for (const Bytes& key : batches)
         owners.push_back(surveyor.describe_batch(key.view()));
     co_return owners;
@@ -422,8 +423,9 @@ Feature topic_feature() {
             .metrics = topic_metrics,
             .find_owners = find_topics_of,
             .after_loss =
-                "Consumers wait at such a batch. Move them to the next offset with "
-                "asterias topic reset, or take the records from a backup."};
+                "Consumers wait at such a batch, so move them to the next offset with "
+                "asterias topic reset. Full backups fail until the batch is deleted, "
+                "by retention or with all earlier records by asterias topic trim."};
 }
 
 }  // namespace asterias::node

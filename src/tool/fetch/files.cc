@@ -233,7 +233,9 @@ private:
         const resp::Value info = TRY(job_.link.ask(api::FileInfo{path}));
         if (info.is_error() || info.items.empty()) return false;
         const auto row = kv::from_reply<api::FileRow>(info);
-        if (row.etag == entry.etag && row.bytes == entry.bytes)
+        const bool is_same = row.etag == entry.etag && row.bytes == entry.bytes;
+        kept_ += is_same;
+        if (is_same)
             note_restored(entry);
         else
             left_out_[Obstacle::Differs].push_back(path);
@@ -262,6 +264,11 @@ private:
             outcome_.notes.push_back(text);
             outcome_.left_out.insert(outcome_.left_out.end(), paths.begin(), paths.end());
         }
+        if (kept_ > 0)
+            outcome_.notes.push_back(
+                "nothing was written for " + count_text(kept_, "file") +
+                " that the cluster has with the same ETag and size. If such a file is damaged, "
+                "delete it and restore it again");
         if (with_attributes_ > 0)
             outcome_.notes.push_back("the tags, ACLs and object locks of " +
                                      count_text(with_attributes_, "file") + " are not restored");
@@ -274,7 +281,7 @@ private:
     // The small files that are not sent yet.
     std::vector<Link::Command> puts_;
     std::vector<std::pair<std::string, file::Entry>> small_;
-    uint64_t small_bytes_ = 0, total_bytes_ = 0, with_attributes_ = 0;
+    uint64_t small_bytes_ = 0, total_bytes_ = 0, with_attributes_ = 0, kept_ = 0;
     std::map<Obstacle, std::vector<std::string>> left_out_;
     Progress progress_{"restoring", 0};
     FetchOutcome outcome_;

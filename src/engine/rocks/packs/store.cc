@@ -171,6 +171,10 @@ Result<Store::Appended> Store::append_to(const std::string& stream,
     std::unique_lock lock(mutex_);
     auto open = open_.extract(stream);
     lock.unlock();
+    if (open && files.is_unlinked(open.mapped()->pack)) {
+        with_packs([&](auto& packs) { packs.at(open.mapped()->pack).is_open = false; });
+        open = {};
+    }
     return append(open ? std::move(open.mapped()) : nullptr, values, false);
 }
 

@@ -55,6 +55,11 @@ public:
     // Returns the size of each pack, by its number.
     Result<std::map<uint64_t, uint64_t>> list() const;
 
+    // True if the file has left the directory. An open descriptor can still read and write it.
+    bool is_unlinked(uint64_t pack) const {
+        return system_.FileExists(path_of(pack), {}, nullptr).IsNotFound();
+    }
+
     Result<WriterPtr> create(uint64_t pack);
     // After an error, the writer takes nothing more.
     Result<void> append(const WriterPtr& writer, std::span<const port::KeyValue> values);

@@ -135,9 +135,30 @@ Error Values::note_damage(const Bytes& key, const Pointer& pointer, const Error&
     return damaged_.note(key, std::move(fingerprint), cause.context);
 }
 
+bool Values::note_unlinked(std::string_view key, const Bytes& stored) {
+    if (!store_.is_pointer(stored.view())) return false;
+    const auto pointer = decode_pointer(stored);
+    if (!pointer || !store_.files.is_unlinked(pointer->extent.pack)) return false;
+    const std::string path = store_.files.path_of(pointer->extent.pack);
+    note_damage(Bytes::copy(key), *pointer, {Errc::Corrupt, "engine: " + path + " was deleted"});
+    const std::lock_guard lock(mutex_);
+    faults_[pointer->extent.pack] = kFaultsOfBadPack;
+    return true;
+}
+
+std::optional<Bytes> Values::unstored(const NamedRow& name) {
+    const std::lock_guard lock(mutex_);
+    for (const Unstored& kept : unstored_)
+        if (kept.key == name.key && kept.fingerprint == name.value) return kept.value;
+    return std::nullopt;
+}
+
 Result<Bytes> Values::value_of(std::string_view key, const Bytes& stored, ByteRange part) {
     auto value = store_.value_of(stored, part);
-    if (value) return value;
+    if (value) {
+        if (!value->empty()) note_unlinked(key, stored);
+        return value;
+    }
     const Pointer pointer = TRY(decode_pointer(stored));
     const NamedRow name{Bytes::copy(key), fingerprint_in(pointer), Form::Named};
     const Store::Pin pin(store_);
@@ -145,23 +166,25 @@ Result<Bytes> Values::value_of(std::string_view key, const Bytes& stored, ByteRa
     if (const auto moved = TRY(present(name, *now)); moved && *moved != stored)
         if (auto mended = store_.value_of(*moved, part)) return mended;
     Error error = note_damage(name.key, pointer, value.error());
-    const std::lock_guard lock(mutex_);
-    for (const Unstored& kept : unstored_)
-        if (kept.key == name.key && kept.fingerprint == name.value) return part.of(kept.value);
+    if (const auto kept = unstored(name)) return part.of(*kept);
     return std::unexpected(std::move(error));
 }
 
+// A value that only the memory or a deleted file has is stored now, and stays listed if that fails.
 Result<NamedRow> Values::read(const NamedRow& name) {
     const Store::Pin pin(store_);
     const auto now = store_.tables.engine.snapshot();
     NamedRow found{name.key, name.value, Form::Gone};
     if (const auto stored = TRY(present(name, *now))) {
-        auto value = store_.value_of(*stored, {});
-        if (!value) {
-            note_damage(name.key, TRY(decode_pointer(*stored)), value.error());
-            return NamedRow{name.key, name.value, Form::Damaged};
+        const auto value = store_.value_of(*stored, {});
+        if (!value) note_damage(name.key, TRY(decode_pointer(*stored)), value.error());
+        const std::optional<Bytes> bytes = value ? *value : unstored(name);
+        if (!bytes) return NamedRow{name.key, name.value, Form::Damaged};
+        found = {name.key, *bytes};
+        if (!value || note_unlinked(name.key.view(), *stored)) {
+            std::ignore = store_anew({{name.key, *bytes}});
+            return found;
         }
-        found = {name.key, std::move(*value)};
     }
     const std::lock_guard lock(mutex_);
     damaged_.forget(name.key, name.value);

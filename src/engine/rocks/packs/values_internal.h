@@ -41,6 +41,9 @@ private:
     Result<std::optional<Bytes>> present(const port::NamedRow& name, port::EngineSnapshot& rows);
     Result<std::optional<Bytes>> spare(const port::NamedRow& name, port::EngineSnapshot& rows);
     Error note_damage(const Bytes& key, const Pointer& pointer, const Error& cause);
+    std::optional<Bytes> unstored(const port::NamedRow& name);
+    // Lists the value as damaged if somebody has deleted its pack, and returns true then.
+    bool note_unlinked(std::string_view key, const Bytes& stored);
     Result<void> examine(uint64_t pack);
     Result<void> store_anew(const std::vector<port::KeyValue>& values);
     std::string stream_for(const std::vector<port::KeyValue>& values) const;

@@ -199,12 +199,17 @@ port::Task<Result<Digests>> Comparer::take_digests(Comparison& comparison, Scrub
     }
     CO_TRY(count_failures(comparison, read, failures));
     Digests digests;
+    bool omits_values = false;
     for (const auto& [node, reply] : read) {
         if (!reply || !comparison.on(node)->is_read()) continue;
         digests[node] = reply->digest;
-        comparison.has_lost_values |= reply->why == ScrubReply::kLost;
+        omits_values |= reply->why == ScrubReply::kLost;
         if (reply->why == ScrubReply::kMended) comparison.mended.insert(node);
     }
+    // A replica that can still read such a value must not be outvoted.
+    if (omits_values && !are_equal(digests))
+        co_return fail(Errc::Unavailable, "they differ in the values that they can read");
+    comparison.has_lost_values |= omits_values;
     co_return digests;
 }
 

@@ -88,6 +88,19 @@ port::Task<replica::Mending> mend_value(NodeShard& home, GroupId group, Error er
     co_return co_await copy->values().mend(std::move(error));
 }
 
+// A digest may have read values from memory, or from a file that was deleted. Lost values are
+// reported in another way.
+port::Task<bool> stores_all_values(NodeShard& home, GroupId group) {
+    const Instant deadline = home.shard().clock().now() + kReachTime;
+    for (; !home.context().closing && home.shard().clock().now() < deadline;
+         co_await port::sleep(home.shard(), kLastLook)) {
+        replica::Replica* const copy = home.replicas().find(group);
+        if (!copy || !copy->values().lacks_values() || !copy->values().lost().empty())
+            co_return true;
+    }
+    co_return false;
+}
+
 // A false mismatch would discard a good replica, so the snapshot's own log position is checked.
 Result<replica::Digest> digest_at(port::EngineSnapshot& view, const ScrubRequest& request,
                                   const std::vector<Bytes>& lost) {
@@ -180,12 +193,23 @@ port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
     using enum replica::Mending::Kind;
     std::vector<Bytes> lost;  // all replicas leave these out, so their digests stay comparable
     std::string_view found;
+    const catalogue::Keyspace* const keyspace = access_.catalogue()->of(request.group);
+    const bool is_bulk = keyspace && kv::is_bulk(keyspace->facet());
     Error error{Errc::Unavailable, "this node is stopping"};
     while (lost.size() <= kLostValuesOfSliceMax && !access_.closing()) {
         auto made = co_await read_view<replica::Digest>(
             access_.first(), request.group, view, [request, lost](port::EngineSnapshot& frozen) {
                 return digest_at(frozen, request, lost);
             });
+        if (made && made->next.empty() && is_bulk && !access_.closing()) {
+            const bool is_stored = co_await on_home_shard<bool>(
+                access_.first(), request.group, [group = request.group](NodeShard& home) {
+                    return stores_all_values(home, group);
+                });
+            if (!is_stored)
+                co_return fail(Errc::Unavailable,
+                               "it has not stored all its data again; run asterias why");
+        }
         if (made) {
             bytes_read_.add(made->bytes);
             co_return ScrubReply{

@@ -27,6 +27,7 @@ void LostValues::follow(const std::vector<ShardStatus>& shards) {
 port::Task<> LostValues::name(GroupId group, std::vector<Bytes> keys) {
     constexpr size_t kOwnersNamed = 10;
     std::vector<Bytes> elements;
+    elements.reserve(keys.size());
     for (const Bytes& key : keys)
         elements.push_back(key.suffix(kv::kElementPrefixBytes));
     is_naming_ = true;

@@ -245,9 +245,9 @@ port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, int64_
     } else {
         if (next->error().code != Errc::InvalidArgument && !group_.stopped())
             group_.note_damage("the engine cannot read its keys", next->error());
-        reply = kv::Reply::error(
-            Bytes::copy("ERR the leader cannot read its copy: " + next->error().context),
-            errors::None);
+        reply = kv::Reply::error(Bytes::copy("ERR the leader cannot read its copy: " +
+                                             next->error().context + "; run asterias why"),
+                                 errors::None);
     }
     answer(origin, std::move(reply));
 }

@@ -351,7 +351,8 @@ port::Task<bool> Offload::mend_values(Work& work) {
         is_mended |= mending.kind == Mending::Kind::Mended;
         is_lost |= mending.kind == Mending::Kind::Lost;
     }
-    constexpr std::string_view kLost = "ERR the data is damaged on all replicas; run asterias why";
+    constexpr std::string_view kLost =
+        "CORRUPT the data is damaged on all replicas; run asterias why";
     constexpr std::string_view kUnfetched =
         "TRYAGAIN the data is damaged on the leader, and no other replica has sent it yet";
     if (std::exchange(work.damage, {}))

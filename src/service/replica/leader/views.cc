@@ -2,8 +2,8 @@
 
 #include "base/big_endian.h"
 #include "base/mutant.h"
+#include "core/collection/unreadable.h"
 #include "core/store/items.h"
-#include "core/store/unreadable.h"
 #include "service/replica/limits.def"
 
 namespace asterias::replica {

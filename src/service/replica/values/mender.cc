@@ -101,6 +101,7 @@ port::Task<ValueExchange::Outcome> ValueMender::mend_all(port::NamedRows names, 
     ValueExchange::Outcome outcome = co_await exchange_.fetch(std::move(order));
     if (outcome.giver) giver_ = outcome.giver;
     outcome.fetched += names.size() - wanted->size();
+    if (outcome.fetched > 0) group_.parts.engine.request_flush();  // no log would repeat the repair
     for (const port::NamedRow& name : names)
         lost_.erase(name.key);
     for (const Bytes& key : outcome.lost)
