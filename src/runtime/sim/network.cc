@@ -219,10 +219,11 @@ void Network::on_packet(Stream& stream, uint64_t side_and_flight) {
         return;
     }
     if (front.lost) {
-        front.lost = false;
         front.at = kernel_.now() + kernel_.between(kRetransmitMin, kRetransmitMax);
-        for (Packet& packet : sender.in_flight)
+        for (Packet& packet : sender.in_flight) {
             packet.at = std::max(packet.at, front.at);
+            packet.lost = false;  // as in TCP, one timeout covers all that was sent into the cut
+        }
         sender.last_arrival = std::max(sender.last_arrival, front.at);
         return schedule_packet(stream, side);
     }

@@ -202,6 +202,19 @@ TEST(Cut, HoldsBytesBackUntilItHeals) {
     EXPECT_FALSE(p.client->closed || p.server->closed);
 }
 
+TEST(Cut, PacketsThatWereLostTogetherAreRetransmittedTogether) {
+    ConnectedPair p(3);
+    p.world.clog(p.a, p.b, seconds(1));  // so the cut heals before the stream stalls
+    p.world.cut(p.a, p.b);
+    for (int i = 0; i < 100; ++i) {
+        p.say(p.host_a, p.client, "x");
+        p.world.run_for(milliseconds(1));
+    }
+    p.world.heal(p.a, p.b);
+    p.world.run_for(seconds(3));
+    EXPECT_EQ(p.server->received.size(), 100u);
+}
+
 TEST(Cut, OneWayLetsTheOtherDirectionPass) {
     ConnectedPair p(3);
     p.world.cut(p.a, p.b, true);
