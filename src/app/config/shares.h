@@ -9,7 +9,7 @@ namespace asterias::config {
 
 uint64_t memory_of(const Settings& settings);
 
-// Lowers the sizes that nobody has set to their shares of the memory.
+// Lowers the sizes that the operator has not set to their shares of the memory.
 void fit_to_memory(Loaded& loaded);
 
 // The shares of the whole node that the settings do not show, in bytes.

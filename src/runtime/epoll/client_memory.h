@@ -1,8 +1,8 @@
 // runtime/epoll/client_memory.h: one budget for the requests and replies of all clients of a node,
 // whatever their port and shard. Links between nodes are not counted, and never wait.
 //
-// 1. A connection is charged for its unsent output and its unconsumed input. Nobody knows the size
-//    of a reply beforehand, so a connection is read only with a grant, which counts as 1 MiB,
+// 1. A connection is charged for its unsent output and its unconsumed input. The size of a reply
+//    is unknown beforehand, so a connection is read only with a grant, which counts as 1 MiB,
 //    or as the largest recent reply.
 // 2. An established connection whose requests and replies are small needs no grant.
 // 3. Without room, a connection waits for its grant, and its bytes stay in the kernel. New and

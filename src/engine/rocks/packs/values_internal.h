@@ -42,7 +42,7 @@ private:
     Result<std::optional<Bytes>> spare(const port::NamedRow& name, port::EngineSnapshot& rows);
     Error note_damage(const Bytes& key, const Pointer& pointer, const Error& cause);
     std::optional<Bytes> unstored(const port::NamedRow& name);
-    // Lists the value as damaged if somebody has deleted its pack, and returns true then.
+    // If the value's pack has left the directory, lists the value as damaged and returns true.
     bool note_unlinked(std::string_view key, const Bytes& stored);
     Result<void> examine(uint64_t pack);
     Result<void> store_anew(const std::vector<port::KeyValue>& values);

@@ -315,7 +315,7 @@ std::optional<Finding> Repairs::slow_scrub() const {
             (needed < 3 * kDay ? std::to_string(needed / kHour + 1) + " hours"
                                : std::to_string(needed / kDay + 1) + " days") +
             ", which is longer than scrub-interval",
-        "Damage to data that nobody reads stays unnoticed for that long. Raise scrub-rate to " +
+        "If no client reads damaged data, it stays unnoticed that long. Raise scrub-rate to " +
             std::to_string((bytes / allowed >> 20) + 1) +
             "MiB if the disks allow it, or raise scrub-interval.");
 }

@@ -1,6 +1,6 @@
 // service/replica/snapshot/snapshot_receive.h: one snapshot that comes in and is staged aside:
 // whether each piece and the whole are what the sender read.
-// Whoever drives it stages and installs (install.cc). Threading: one shard.
+// The Installer stages and installs the snapshot (install.cc). Threading: one shard.
 #pragma once
 
 #include <deque>
