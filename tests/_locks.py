@@ -1,11 +1,11 @@
 """What the tests of locks share."""
 import contextlib
 import os
-import pathlib
 import time
 
 from _resp import Error, encode
 from _tap import PATIENCE, poll
+from _usage import paths_in
 
 LONG = 600_000  # a lease that no test outlasts
 
@@ -59,7 +59,7 @@ def await_queue(node, name, length):
 
 def signal_runner(runner, program, number):
     """Signals a `lock run` and its guardian but not its program, as no real pause would."""
-    for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
+    for stat in paths_in("/proc", "[0-9]*/stat"):
         with contextlib.suppress(OSError):
             pid, parent = int(stat.parent.name), int(stat.read_text().rpartition(")")[2].split()[1])
             if runner in (pid, parent) and pid != program:

@@ -1,12 +1,12 @@
 """What the tests of programs share."""
 import json
-import pathlib
 import subprocess
 
 import pytest
 from _cluster import ASTERIAS, run
 from _locks import surely
 from _tap import PATIENCE, poll
+from _usage import paths_in
 
 # Programs that yield the processor would starve on a busy machine.
 JOBS = ["--jobs", "--jobs-nice", "0", "--jobs-memory", "2GiB"]
@@ -52,7 +52,7 @@ def nodes_in(program, state):
 def processes_with(word):
     """The processes of this machine that have the word among their arguments."""
     found = []
-    for path in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+    for path in paths_in("/proc", "[0-9]*/cmdline"):
         try:
             found += [path.parent.name] if word.encode() in path.read_bytes().split(b"\0") else []
         except OSError:

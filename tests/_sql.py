@@ -14,6 +14,7 @@ import time
 import psycopg2
 from _cluster import HOST, free_ports, run
 from _tap import LONG_PATIENCE, poll
+from _usage import paths_in
 
 PATIENCE = LONG_PATIENCE
 DOORS = ("etcd", "sql", "sql_read")
@@ -69,7 +70,7 @@ def at(address):
 
 def family_of(pid):
     found = [pid]
-    for path in pathlib.Path(f"/proc/{pid}/task").glob("*/children"):
+    for path in paths_in(f"/proc/{pid}/task", "*/children"):
         with contextlib.suppress(OSError):
             for child in path.read_text().split():
                 found += family_of(int(child))

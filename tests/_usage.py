@@ -1,5 +1,6 @@
 """What a process writes, and what a directory takes on the disk."""
 import contextlib
+import glob
 import os
 import pathlib
 import re
@@ -11,6 +12,12 @@ def written_bytes(pid: int) -> int:
     """The bytes that the process has handed to write calls. The kernel does not count `send`."""
     counters = pathlib.Path(f"/proc/{pid}/io").read_text()
     return int(re.findall(r"^wchar: (\d+)$", counters, re.M)[0])
+
+
+def paths_in(directory: str | pathlib.Path, pattern: str) -> list[pathlib.Path]:
+    """Unlike Path.glob(), this does not fail if a folder is deleted while it looks."""
+    names = glob.glob(pattern, root_dir=directory, recursive=True, include_hidden=True)
+    return sorted(pathlib.Path(directory, name) for name in names)
 
 
 def allocated_bytes(directory: str | pathlib.Path) -> int:

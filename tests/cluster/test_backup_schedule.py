@@ -8,6 +8,7 @@ import pytest
 from _cli import CHECK_FAILED, DONE, REFUSED, USAGE, asterias, await_why, finished, told
 from _cluster import Cluster
 from _tap import PATIENCE, poll
+from _usage import paths_in
 from _users import add_user, close, operate, password_of
 
 MIB = 1 << 20
@@ -15,7 +16,7 @@ QUICK = ["--moment-interval=100ms"]
 
 
 def files_in(store, pattern):
-    return sorted(path for path in (store / "stream").glob(pattern) if path.is_file())
+    return [path for path in paths_in(store / "stream", pattern) if path.is_file()]
 
 
 def status(node):

@@ -12,6 +12,7 @@ from _programs import needs_sandbox
 from _resp import Error
 from _sites import Standby, await_copy, site
 from _tap import PATIENCE, poll
+from _usage import paths_in
 from samples.applications import Applications, expect_items, new_cluster, serving, standby_of
 from samples.secured import Secured
 
@@ -107,7 +108,7 @@ def test_a_clone_of_a_running_machine_leaves_the_original_alone(cluster, start_c
     node.carry_on()
     write_through(node, standby, "original")
     asterias(node, "backup", "now")
-    files = set(store.glob(f"stream/{first}/*/*/*"))
+    files = set(paths_in(store, f"stream/{first}/*/*/*"))
 
     with Node(0, copy, free_ports(3), node.options) as clone:
         poll(

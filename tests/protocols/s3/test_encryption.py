@@ -16,6 +16,7 @@ from _cluster import Cluster, run
 from _resp import Error
 from _s3 import MIB, client, code_of, content, crc32_text, make_bucket, send
 from _tap import PATIENCE, poll
+from _usage import paths_in
 
 pytestmark = pytest.mark.together
 
@@ -189,7 +190,7 @@ def test_a_node_without_the_key_refuses_and_why_names_it(cluster, s3, safe):
 
 def everything_below(directory):
     """Yields the content of each file, decompressed if it is a frame of zstd."""
-    for path in pathlib.Path(directory).rglob("*"):
+    for path in paths_in(directory, "**"):
         with contextlib.suppress(FileNotFoundError, IsADirectoryError):
             data = path.read_bytes()
             yield zstandard.decompress(data) if data.startswith(zstandard.FRAME_HEADER) else data
