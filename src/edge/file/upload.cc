@@ -45,7 +45,7 @@ public:
     const DataKey& key() const { return key_; }
     Bytes take_content() { return buffer_.take(); }
 
-    file::Premise premise;  // of the commit
+    file::Premise premise;  // of the commit, and of a blob that is opened after finish()
 
 private:
     void fill_buffer();
@@ -139,7 +139,8 @@ void Upload::Stream::advance() {
 // Opens a blob. If the reply is lost, the unused blob is deleted when its lease expires.
 void Upload::Stream::open() {
     if (std::exchange(is_opening_, true)) return;
-    files_.send(file::command_of(file::OpenBlob{files_.group_count()}), Files::Manner::Patient,
+    const file::OpenBlob call{files_.group_count()};
+    files_.send(Files::with_premise(file::command_of(call), premise), Files::Manner::Patient,
                 [self = anchor_.weak(), &files = files_](const kv::Reply& reply) {
                     const auto opened = file::read<file::Opened>(reply);
                     Stream* stream = self.get();

@@ -46,10 +46,12 @@ Served S3Call::read_settings() {
 // Origin has headers that depend on the settings even if the request fails.
 bool S3Call::presume_settings(s3::Operation operation) {
     using enum s3::Operation;
+    // This is less than a chunk, so no byte is stored before the settings are confirmed.
+    constexpr size_t kReplayedBytesMax = size_t{256} * 1024;
     constexpr s3::Operation kPresuming[] = {GetObject, HeadObject, PutObject, DeleteObject,
                                             ListObjects};
     if (std::ranges::count(kPresuming, operation) == 0 || form || request.header("origin") ||
-        request.length.value_or(UINT64_MAX) > file::kUnchunkedBytesMax)
+        request.length.value_or(UINT64_MAX) > kReplayedBytesMax)
         return false;
     settings = files.settings.presumed(request.name.bucket);
     trust_ = Trust::Presumed;

@@ -203,6 +203,8 @@ def test_no_disk_or_backup_has_the_plain_text_and_a_restore_needs_only_the_key(
     s3.put_object(Bucket=make_bucket(s3, "plain"), Key="k", Body=control)
     s3.put_object(Bucket=safe, Key="large", Body=data)
     s3.put_object(Bucket=safe, Key="small", Body=MARK, **SSE_C)
+    s3.put_bucket_encryption(Bucket="plain", ServerSideEncryptionConfiguration=RULE)
+    s3.put_object(Bucket="plain", Key="with outdated settings", Body=data)
     done("backup", tmp_path / "backups", *resp(cluster))
     wanted = [control, MARK, OWN_KEY, base64.b64encode(OWN_KEY), OLD_KEY.encode()]
     wanted += [bytes.fromhex(OLD_KEY)]
