@@ -1,8 +1,35 @@
 """The packs of a node, and the groups that keep their values in packs."""
 import pathlib
+import random
 
+from _cli import DONE, finished
 from _cluster import run
+from _locks import surely
 from _tap import PATIENCE, poll
+from _usage import MIB
+
+RECORD_BYTES = 5000
+
+
+def stop(cluster, *nodes):
+    poll(lambda: finished(cluster.nodes[0], "verify").returncode == DONE, PATIENCE, "equal copies")
+    for node in nodes:
+        assert node.terminate() == DONE
+
+
+def append(node, count):
+    records = [random.Random(number).randbytes(RECORD_BYTES) for number in range(count)]
+    surely(node, "TOPIC.CREATE", "orders", "PARTITIONS", 1)
+    for record in records:
+        surely(node, "TOPIC.APPEND", "orders", record)
+    return records
+
+
+def upload(node, name, mib):
+    content = random.Random(name).randbytes(mib * MIB)
+    surely(node, "FILE.CREATE", "b")
+    surely(node, "FILE.PUT", f"b/{name}", content)
+    return content
 
 
 def packs_of(node):

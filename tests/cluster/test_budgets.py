@@ -1,12 +1,15 @@
-"""A node has one budget for its memory, and one for its logs."""
+"""A node has one budget for its memory, one for its logs, and one for its descriptors."""
 import contextlib
 import json
 import os
 import socket
 
 import pytest
-from _cluster import PATIENT, fetch, run
+from _cluster import PATIENT, Cluster, fetch, run
+from _locks import surely
+from _packs import upload
 from _resp import encode
+from _sandbox import put_on_volumes
 from _tap import PATIENCE, poll
 from _usage import MIB, peak_memory_bytes
 
@@ -45,6 +48,7 @@ def test_clients_that_do_not_read_make_only_new_clients_wait(node):
         assert established.call("INCR", "count") == 11
         assert established.call("GET", "large") == large
         fetch(node.http, "/readyz")
+        assert "connections wait for memory" in fetch(node.http, "/v1/why")
         assert node.metric(WAITING) > 0
         late = stack.enter_context(node.resp_client(PATIENCE))
         late.send(encode("GET", "large"))
@@ -105,3 +109,33 @@ def test_a_log_that_exceeds_its_data_is_shortened(cluster):
     for node in cluster.running():
         poll(lambda at=node: at.metric("asterias_log_bytes") < 65 * MIB, PATIENCE, "a shorter log")
     assert catch_up(cluster, absent) == 1
+
+
+@pytest.mark.namespaces
+def test_the_logs_of_all_groups_share_an_eighth_of_the_disk(start_cluster):
+    cluster = Cluster(options=PATIENT)
+    put_on_volumes(cluster, 800)
+    node, _, absent = start_cluster(cluster).nodes
+    upload(node, "first", 8)
+    absent.kill()
+    for number in range(20):  # no single log reaches its 64 MiB
+        upload(node, str(number), 8)
+    poll(lambda: node.metric("asterias_log_bytes") < 101 * MIB, PATIENCE, "shorter logs")
+
+
+def test_clients_leave_descriptors_for_peers_probes_and_the_engine(start_cluster):
+    cluster = Cluster(kafka=True, s3=True, options=PATIENT)
+    node, restarted, absent = cluster.nodes
+    node.prefix = ["prlimit", "--nofile=500"]
+    start_cluster(cluster)
+    with node.resp_client(PATIENCE) as established, contextlib.ExitStack() as stack:
+        established.call("PING")
+        for address in 200 * [node.resp, node.kafka, node.s3]:
+            stack.enter_context(socket.create_connection(address, PATIENCE))
+        cluster.restart(restarted)
+        content = upload(restarted, "file", 8)
+        absent.kill()
+        surely(restarted, "SET", "key", "value")
+        assert established.call("GET", "key") == b"value"
+        assert surely(restarted, "FILE.GET", "b/file") == content
+        fetch(node.http, "/metrics")

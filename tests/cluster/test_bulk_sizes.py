@@ -5,6 +5,7 @@ import pytest
 from _cli import told
 from _cluster import PATIENT, Cluster, Node
 from _locks import surely
+from _packs import packs_of, upload
 from _resp import pipeline
 from _tap import PATIENCE, poll
 from _topics import create
@@ -35,3 +36,12 @@ def test_node_list_counts_files_without_chunks(cluster: Cluster, node: Node) -> 
         pipeline(client, *(["FILE.PUT", f"b/{number}", bytes(2**14)] for number in range(768)))
     cluster.restart(node)
     poll(lambda: sizes_in_mib(node) == [12], PATIENCE, "a size of 12 MiB")
+
+
+@pytest.mark.long
+@pytest.mark.cluster(options=[*PATIENT, "--balance-after", "0"])
+def test_old_files_spread_to_a_new_node(cluster: Cluster, node: Node) -> None:
+    content = upload(node, "old", 16)
+    new = cluster.add_node(*PATIENT, "--balance-after", "0")
+    poll(lambda: len(packs_of(new)) >= 4, PATIENCE, "half of the chunks on the new node")
+    assert surely(new, "FILE.GET", "b/old") == content

@@ -243,7 +243,15 @@ edge::Doors& Gateways::open(ShardId shard) {
         return found;
     });
     parts_.node.cluster().diagnoser().add_source([this] {
-        return node::findings_of_limits(highest_uses(), refusals(), settings_in_force());
+        auto found = node::findings_of_limits(highest_uses(), refusals(), settings_in_force());
+        if (const int64_t waiting = parts_.registry.sum("asterias_net_memory_waiting_clients"))
+            found.emplace_back(
+                admin::FindingCode::LimitNearlyReached,
+                "the limit client-bytes-max is reached, so " + std::to_string(waiting) +
+                    (waiting == 1 ? " connection waits" : " connections wait") + " for memory",
+                "Look for clients that do not read their replies, or raise the setting memory "
+                "(docs/operate/memory.md).");
+        return found;
     });
     const auto amqp_door = [this](ShardId other) {
         const auto& theirs = opened_[other.value].doors;
