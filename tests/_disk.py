@@ -6,7 +6,7 @@ import struct
 
 from _cluster import preloadable
 
-LAYOUT = struct.Struct("=7I")  # Control there
+LAYOUT = struct.Struct("=9I")  # Control there
 
 
 def build(directory):
@@ -44,7 +44,11 @@ class Disk:
 
     def leave_free(self, free_bytes):
         """The file system reports so many free bytes, or with None those that it has."""
-        self.shared[24:] = struct.pack("=I", free_bytes or 0)
+        self.shared[24:28] = struct.pack("=I", free_bytes or 0)
+
+    def fail_reads_at(self, path, offset):
+        """Each read of this byte fails, as at a bad sector."""
+        self.shared[28:] = struct.pack("=2I", path.stat().st_ino & 0xFFFFFFFF, offset)
 
     def heal(self):
         self.set()

@@ -1,7 +1,7 @@
 // tests/disk_faults.c: a disk that is slow, hangs, fails or is full, for one process. Built and
 // preloaded by tests/_disk.py, which steers it while the process runs: DISK_FAULTS_CONTROL names a
 // file that both map, DISK_FAULTS_UNDER the directory whose files are meant. Delays meet every file
-// there, errors only the journal's.
+// there, errors of writes only the journal's.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -25,6 +26,7 @@ struct Control {
     struct Fault sync, write;
     uint32_t delays, errors;  // that were met
     uint32_t free_bytes;      // what the file system reports, unless it is 0
+    uint32_t bad_inode, bad_offset;
 };
 enum { kSliceMs = 5 };
 
@@ -73,6 +75,15 @@ static int meet(int fd, const struct Fault* fault) {
     return (int)get(&fault->error);
 }
 
+static int is_unreadable(int fd, off64_t at, size_t bytes) {
+    const uint32_t inode = get(&control->bad_inode), bad = get(&control->bad_offset);
+    struct stat file;
+    if (!inode || bad < at || bad >= at + (off64_t)bytes) return 0;
+    if (fstat(fd, &file) != 0 || (uint32_t)file.st_ino != inode) return 0;
+    errno = EIO;
+    return 1;
+}
+
 // What the program would have called.
 #define REAL(name)                 \
     static __typeof__(&name) real; \
@@ -101,6 +112,16 @@ static int meet(int fd, const struct Fault* fault) {
             space->f_bavail = get(&control->free_bytes) / space->f_frsize; \
         return result;                                                     \
     }
+
+ssize_t pread(int fd, void* data, size_t bytes, off_t at) {
+    REAL(pread);
+    return is_unreadable(fd, at, bytes) ? -1 : real(fd, data, bytes, at);
+}
+
+ssize_t preadv2(int fd, const struct iovec* data, int count, off_t at, int flags) {
+    REAL(preadv2);
+    return is_unreadable(fd, at, data->iov_len) ? -1 : real(fd, data, count, at, flags);
+}
 
 SPACE(statvfs)
 SPACE(statvfs64)

@@ -6,9 +6,12 @@ import random
 import pytest
 from _backup import content_of, done, http, refused, resp, same, write
 from _cli import REFUSED
-from _cluster import ASTERIAS, Cluster, fetch_json, last_lines
+from _cluster import ASTERIAS, PATIENT, Cluster, fetch_json, last_lines
+from _damage import flip
 from _door_load import PORTS, DoorLoad
 from _load import History, Load, judge, read_all
+from _locks import surely
+from _packs import hand_over, place_of, stop, upload
 from _released import differences
 from _released_keys import collections
 from _tap import PATIENCE, SHORT_PATIENCE, poll
@@ -183,3 +186,32 @@ def test_nodes_change_their_program_one_at_a_time(start_cluster, earlier_program
     print(f"figure: operations {dict(cluster.history.fates)}; other ports {cluster.doors.check()}")
     print(f"figure: longest gap {max(cluster.gaps) * 1000:.0f} ms")
     assert max(cluster.gaps) <= 1
+
+
+@pytest.mark.soak("upgrade-packs")
+def test_packs_are_repaired_and_caught_up_during_an_upgrade(start_cluster, earlier_program):
+    """a damaged pack and a long absence, before and after an upgrade is finalized"""
+    cluster = Cluster(options=[*PATIENT, "--log-retained-bytes-max", "1MiB", "--balance", "off"])
+    for node in cluster.nodes:
+        node.program = earlier_program
+    first, second, third = start_cluster(cluster).nodes
+    files = {"0": upload(first, "0", 8)}
+
+    def return_damaged(node, other, program):
+        stop(cluster, node)
+        flip(*place_of(node, files["0"][:5000]))
+        for name in map(str, range(len(files), len(files) + 5)):
+            files[name] = upload(other, name, 8)
+        node.program = program
+        cluster.revive(node)
+        stop(cluster)
+        hand_over(cluster, "@files.", node)
+        assert all(surely(node, "FILE.GET", f"b/{name}") == one for name, one in files.items())
+
+    return_damaged(first, second, ASTERIAS)
+    return_damaged(second, first, earlier_program)
+    for node in second, third:
+        return_damaged(node, first, ASTERIAS)
+    assert done("upgrade", "finalize", *http(cluster))["finalized"]
+    return_damaged(first, second, ASTERIAS)
+    assert first.metric("asterias_repair_values_total") == 1

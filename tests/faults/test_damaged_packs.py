@@ -1,47 +1,25 @@
 """Damage to the packs of topics and files costs only the damaged values."""
 import os
 import pathlib
-import random
 
+import _disk
 import pytest
 from _cli import CHECK_FAILED, DONE, asterias, await_why, finished, told
 from _cluster import PATIENT, Cluster
 from _damage import flip
 from _kafka import read_all, servers
 from _locks import surely
-from _packs import hand_over, packs_of, place_of
+from _packs import RECORD_BYTES, append, hand_over, packs_of, place_of, stop, upload
 from _sandbox import put_on_volumes
 from _tap import PATIENCE, poll
 from _topics import read, values
+from _usage import MIB
 
-MIB = 2**20
-RECORD_BYTES = 5000
 REPAIRED_BYTES = "asterias_repair_value_bytes_total"
 
 
 def tear(path):
     os.truncate(path, path.stat().st_size // 2)
-
-
-def stop(cluster, *nodes):
-    poll(lambda: finished(cluster.nodes[0], "verify").returncode == DONE, PATIENCE, "equal copies")
-    for node in nodes:
-        assert node.terminate() == DONE
-
-
-def append(node, count):
-    records = [random.Random(number).randbytes(RECORD_BYTES) for number in range(count)]
-    surely(node, "TOPIC.CREATE", "orders", "PARTITIONS", 1)
-    for record in records:
-        surely(node, "TOPIC.APPEND", "orders", record)
-    return records
-
-
-def upload(node, name, mib):
-    content = random.Random(name).randbytes(mib * MIB)
-    surely(node, "FILE.CREATE", "b")
-    surely(node, "FILE.PUT", f"b/{name}", content)
-    return content
 
 
 @pytest.mark.long
@@ -145,6 +123,21 @@ def test_a_repair_that_a_full_disk_cannot_store_is_not_called_done(start_cluster
     volume.clear()
     poll(lambda: finished(first, "verify").returncode == DONE, PATIENCE, "equal copies")
     assert all(place_of(node, content) for node in cluster.nodes)
+
+
+def test_a_bad_sector_is_repaired_also_with_repair_off_and_why_tells_of_it(start_cluster):
+    cluster = Cluster(options=[*PATIENT, "--balance", "off", "--repair", "off"])
+    node = cluster.nodes[0]
+    disk = _disk.Disk(_disk.build(cluster.directory), f"{cluster.directory}/disk", node.data)
+    node.prefix = disk.prefix()
+    start_cluster(cluster)
+    records = append(node, 10)
+    stop(cluster, node)
+    disk.fail_reads_at(*place_of(node, records[4]))
+    cluster.revive(node)
+    hand_over(cluster, "@topics.", node)
+    assert values(read(node, "orders", "COUNT", 10)) == records
+    await_why(cluster.nodes[1], DONE, "has fetched 1 of its batches and chunks again")
 
 
 def test_a_backup_fetches_what_its_leader_cannot_read(start_cluster, tmp_path):

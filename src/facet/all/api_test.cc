@@ -93,7 +93,7 @@ TEST(TypedRequests, FitTheTablesOfTopicsAndFiles) {
     expect_fits(topics, TopicDelete{kAny});
     expect_fits(topics, TopicList{kAny});
     const grammar::Table files = file_commands::command_table();
-    expect_fits(files, FileGet{kAny, kAny});
+    expect_fits(files, FileGet{kAny, kAny, kAny});
     expect_fits(files, FileDelete{kAny, true, kAny});
     expect_fits(files, FilePut{kAny, kAny, kAny, true, pairs});
     expect_fits(files, FileInfo{kAny, kAny});

@@ -22,8 +22,8 @@ struct FilePut {
 
 struct FileGet {
     Word path;
-    Option length{};
-    REQUEST_FIELDS(FileGet, path, length)
+    Option length{}, offset{};
+    REQUEST_FIELDS(FileGet, path, length, offset)
 };
 
 struct FileInfo {

@@ -61,17 +61,14 @@ private:
 }  // namespace
 
 Result<Digest> digest_of(port::EngineSnapshot& view, GroupId group, const SliceBounds& slice,
-                         const std::function<void(const port::KeyValue&)>& each,
-                         const std::vector<Bytes>& left_out) {
+                         const std::function<void(const port::KeyValue&)>& each) {
     const KeyspaceId keyspace = catalogue::keyspace_of(group);
     LostElements lost(view, keyspace);
     Digest digest;
     for (const port::Span& span : content_spans(group, keyspace)) {
         if (is_of_one_copy(span)) continue;
         for (Bytes at = std::max(slice.from, span.from); at < span.to;) {
-            const auto gap = std::ranges::lower_bound(left_out, at);
-            const Bytes& to = gap == left_out.end() ? span.to : std::min(*gap, span.to);
-            const auto found = TRY(view.scan(at.view(), to.view(), kDigestStep));
+            const auto found = TRY(view.scan(at.view(), span.to.view(), kDigestStep));
             bool skipped = false;
             for (const port::KeyValue& record : found) {
                 skipped = TRY(lost.contains(record.key));
@@ -84,10 +81,8 @@ Result<Digest> digest_of(port::EngineSnapshot& view, GroupId group, const SliceB
                 digest.next = key_behind(record.key);
                 return digest;
             }
-            if (!kDigestStep.reached_by(found))
-                at = key_behind(to);
-            else
-                at = skipped ? lost.behind() : key_behind(found.back().key);
+            if (!kDigestStep.reached_by(found)) break;
+            at = skipped ? lost.behind() : key_behind(found.back().key);
         }
     }
     return digest;

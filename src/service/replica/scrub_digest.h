@@ -26,11 +26,9 @@ struct Digest {
     bool operator==(const Digest&) const = default;
 };
 
-// Calls `each`, if it is given, with every record that counts. The keys in `left_out` ascend, and
-// are left out. Errors: those of the view.
+// Calls `each`, if it is given, with every record that counts. Errors: those of the view.
 Result<Digest> digest_of(port::EngineSnapshot& view, GroupId group, const SliceBounds& slice,
-                         const std::function<void(const port::KeyValue&)>& each = {},
-                         const std::vector<Bytes>& left_out = {});
+                         const std::function<void(const port::KeyValue&)>& each = {});
 
 // Reads a slice of everything that the group has in the engine, also what no digest covers. Returns
 // Digest::next. Errors: those of the view, except for a damaged value in a pack. Such damage ends

@@ -424,7 +424,7 @@ Feature topic_feature() {
             .find_owners = find_topics_of,
             .after_loss =
                 "Consumers wait at such a batch, so move them to the next offset with "
-                "asterias topic reset. Full backups fail until the batch is deleted, "
+                "asterias topic reset. No new backup is complete until the batch is deleted, "
                 "by retention or with all earlier records by asterias topic trim."};
 }
 

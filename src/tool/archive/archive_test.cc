@@ -53,7 +53,7 @@ TEST(Manifest, ReadsBackAndIsRefusedWhenCutOrNewer) {
     EXPECT_EQ(decode_manifest(bytes).value(), manifest);
     for (size_t size = 0; size < bytes.size(); ++size)
         EXPECT_FALSE(decode_manifest(bytes.slice(0, size))) << size;
-    EXPECT_EQ(decode_manifest(Bytes::literal("\x0b")).error().code, Errc::Unsupported);
+    EXPECT_EQ(decode_manifest(Bytes::literal("\x0c")).error().code, Errc::Unsupported);
 }
 
 TEST(Manifest, KeepsModesAndTerms) {

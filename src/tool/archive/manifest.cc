@@ -17,7 +17,8 @@ constexpr size_t kLeast = 64 * 1024, kUsualMore = 448 * 1024, kMost = 2 * 1024 *
 // The lowest one that can hold the manifest is written, so that earlier versions read it.
 constexpr uint8_t kFormat = 1, kHistoryFormat = 2, kPartitionsFormat = 3, kModesFormat = 4,
                   kLateFilesFormat = 5, kEraFormat = 6, kIncompleteSqlFormat = 7,
-                  kWithoutSecretsFormat = 8, kIdentityFormat = 9, kPausedFormat = 10;
+                  kWithoutSecretsFormat = 8, kIdentityFormat = 9, kPausedFormat = 10,
+                  kLostValuesFormat = 11;
 
 template <typename T>
 uint64_t sum(const std::vector<T>& all, uint64_t T::* field) {
@@ -60,6 +61,7 @@ Keyspace read_keyspace(wire::Reader& in, uint8_t format) {
 }
 
 uint8_t format_of(const Manifest& manifest) {
+    if (manifest.lost_values) return kLostValuesFormat;
     if (manifest.paused_ms) return kPausedFormat;
     if (manifest.identity != trust::Identity()) return kIdentityFormat;
     if (!manifest.without_secrets.empty()) return kWithoutSecretsFormat;
@@ -103,6 +105,11 @@ uint64_t Keyspace::items() const { return sum(chunks, &Chunk::items); }
 uint64_t Manifest::keys() const { return sum(keyspaces, &Keyspace::keys); }
 uint64_t Manifest::bytes() const { return sum(keyspaces, &Keyspace::bytes); }
 
+std::string Manifest::lost_text() const {
+    if (lost_values == 1) return "1 damaged batch of records or chunk of a file";
+    return std::to_string(lost_values) + " damaged batches of records or chunks of files";
+}
+
 std::vector<Chunk> Manifest::chunks() const {
     std::vector<Chunk> all;
     for (const Keyspace& keyspace : keyspaces)
@@ -143,6 +150,7 @@ Bytes encode(const Manifest& manifest) {
     if (format >= kWithoutSecretsFormat) members::write_member(out, manifest.without_secrets);
     if (format >= kIdentityFormat) out.bytes(encode(manifest.identity).view());
     if (format >= kPausedFormat) out.varint(manifest.paused_ms);
+    if (format >= kLostValuesFormat) out.varint(manifest.lost_values);
     for (const std::string& name : manifest.left_out)
         out.bytes(name);
     return out.take();
@@ -151,7 +159,7 @@ Bytes encode(const Manifest& manifest) {
 Result<Manifest> decode_manifest(const Bytes& bytes) {
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (in.ok() && (format < kFormat || format > kPausedFormat))
+    if (in.ok() && (format < kFormat || format > kLostValuesFormat))
         return fail(Errc::Unsupported, "it has format " + std::to_string(format) +
                                            "; use a newer version of asterias");
     Manifest manifest{in.bytes().str(), in.bytes().str(), in.bytes().str(), in.varint()};
@@ -166,6 +174,7 @@ Result<Manifest> decode_manifest(const Bytes& bytes) {
     if (format >= kWithoutSecretsFormat) members::read_member(in, manifest.without_secrets);
     if (format >= kIdentityFormat) manifest.identity = TRY(trust::decode_identity(in.bytes()));
     if (format >= kPausedFormat) manifest.paused_ms = in.varint();
+    if (format >= kLostValuesFormat) manifest.lost_values = in.varint();
     while (in.ok() && !in.at_end())
         manifest.left_out.push_back(in.bytes().str());
     if (!in.ok() || manifest.keyspaces.empty() || manifest.keyspaces.front().name != "default")

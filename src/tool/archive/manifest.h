@@ -86,11 +86,14 @@ struct Manifest {
     // The things whose secrets it lacks, such as "certificate shop".
     std::vector<std::string> without_secrets{};
     trust::Identity identity{};
-    uint64_t paused_ms = 0;  // the time at which the clock of a paused restore stood, or 0
+    uint64_t paused_ms = 0;    // the time at which the clock of a paused restore stood, or 0
+    uint64_t lost_values = 0;  // batches and chunks that no replica could read
     bool operator==(const Manifest&) const = default;
 
     std::vector<Chunk> chunks() const;
-    bool is_complete() const { return left_out.empty() && incomplete_sql.empty(); }
+    bool is_complete() const { return left_out.empty() && incomplete_sql.empty() && !lost_values; }
+    // Names the lost values, to follow the word "lacks".
+    std::string lost_text() const;
     uint64_t keys() const;
     uint64_t bytes() const;
 };

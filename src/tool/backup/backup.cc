@@ -268,6 +268,7 @@ private:
     // Returns the name of a keyspace that lost a view, if any. A new view would be inconsistent.
     Result<std::optional<std::string>> save_all() {
         manifest_.keyspaces.clear();
+        manifest_.lost_values = 0;
         gaps_ = {};
         for (FrozenKeyspace& keyspace : frozen_) {
             const auto saved = save(keyspace);
@@ -359,6 +360,7 @@ private:
             group.cursor = slice.next.empty() ? std::nullopt : std::optional(slice.next);
             group.away = slice.away;
             saved_.bytes += slice.bytes;
+            manifest_.lost_values += slice.lost_values;
             progress_->show(keys_before_ + saved_.keys, keys_before_ + saved_.keys);
             pace_.rest(slice.bytes, slice.took * kRestFactor);
         }
@@ -418,6 +420,9 @@ Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
     const auto made = backup.run();
     if (!made) return fail(made.error().code, made.error().context + "\nNo backup was made.");
     TRY(directory->commit(*made));
+    if (made->lost_values)
+        caller.tell("the backup lacks " + made->lost_text() +
+                    ", which asterias why names. Keep your earlier backups");
     if (!made->without_secrets.empty())
         caller.tell("the backup lacks the secrets of: " +
                     shown(join_first(made->without_secrets, kGapsNamed)) +
@@ -432,6 +437,7 @@ Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
                        .add("encrypted", directory->is_encrypted())
                        .add("left_out", json::Array::of(made->left_out))
                        .add("incomplete_sql", json::Array::of(made->incomplete_sql))
+                       .add("lost_values", made->lost_values)
                        .add("without_secrets", json::Array::of(made->without_secrets)));
     else
         std::puts(fmt::format("Backup {} has {} of {} ({}). Wrote {}{}.", made->id,

@@ -208,15 +208,20 @@ Result<BackupCluster::Slice> BackupCluster::read(const FrozenView& view,
     // A delayed duplicate of Open may have created a view with this number on a newer leader.
     if (static_cast<uint64_t>(reply.items[3].integer) != view.index)
         return fail(Errc::Cancelled, std::string(kv::kNoView));
-    auto items = kv::decode_items(reply.items[1].text);
+    const Bytes& content = reply.items[1].text;
+    const size_t lost = std::min(content.view().find_first_not_of('\0'), content.size());
+    auto items = kv::decode_items(content.suffix(lost));
     if (!items)
         return fail(
             Errc::Unsupported,
             "the cluster sends data that this version of asterias does not know; use the version "
             "of the nodes");
-    return Slice{reply.items[0].text.str(), std::move(*items), reply.items[1].text.size(),
+    return Slice{reply.items[0].text.str(),
+                 std::move(*items),
+                 content.size() - lost,
                  microseconds(reply.items[2].integer),
-                 reply.items.size() > 4 ? reply.items[4].text.str() : ""};
+                 reply.items.size() > 4 ? reply.items[4].text.str() : "",
+                 lost};
 }
 
 Result<> BackupCluster::close(const FrozenView& view) {

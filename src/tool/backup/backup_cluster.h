@@ -87,6 +87,7 @@ public:
         uint64_t bytes = 0;
         Duration took{};     // the leader's time for the read
         std::string away{};  // for a ring, the nodes whose replicas were not read
+        uint64_t lost_values = 0;
     };
     // The next calls fail with NotFound if the group is gone, and Cancelled if the view is lost.
     Result<FrozenView> freeze(const LiveGroup& group);

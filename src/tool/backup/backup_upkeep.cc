@@ -72,6 +72,7 @@ json::Object json_of(const archive::Manifest& m) {
         .add("keyspaces", json::Array::of(m.keyspaces, keyspace))
         .add("left_out", json::Array::of(m.left_out))
         .add("incomplete_sql", json::Array::of(m.incomplete_sql))
+        .add("lost_values", m.lost_values)
         .add("without_secrets", json::Array::of(m.without_secrets));
 }
 
@@ -84,6 +85,7 @@ std::string line_of(const archive::Manifest& m) {
         names.push_back("WITHOUT " + shown(name));
     for (const std::string& name : m.incomplete_sql)
         names.push_back("WITHOUT some commits of PostgreSQL " + shown(name));
+    if (m.lost_values) names.push_back("WITHOUT " + m.lost_text());
     if (!m.without_secrets.empty()) names.emplace_back("WITHOUT secrets");
     return fmt::format("{}  cluster {}  {}, {}  {}", m.id, shown(m.cluster), keys_text(m.keys()),
                        size_text(m.bytes()), fmt::join(names, ", "));

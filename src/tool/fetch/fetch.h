@@ -81,7 +81,7 @@ Result<std::unique_ptr<RecordSource>> open_records(const RestoreOptions& options
 namespace asterias::app {
 
 // Requires: options.names_one_thing(). Returns kCheckFailed if the backup lacks the thing, or if
-// files were left out.
+// files or records were left out.
 Result<int> restore_one_thing(const RestoreOptions& options, const Caller& caller);
 
 namespace fetch {
@@ -95,7 +95,7 @@ struct Job {
 
 struct FetchOutcome {
     uint64_t count = 0, bytes = 0;        // of the files, messages or records that the cluster has
-    std::vector<std::string> left_out{};  // paths of files
+    std::vector<std::string> left_out{};  // paths of files, or ranges of offsets
     std::vector<std::string> notes{};
 };
 

@@ -1,5 +1,5 @@
 // Files keep their content, their ETag and their headers. A file that the cluster has with the same
-// ETag and size counts as restored, so an interrupted run can be repeated.
+// ETag and size counts as restored if it can be read, so an interrupted run can be repeated.
 #include <fmt/format.h>
 
 #include "base/text.h"
@@ -30,12 +30,15 @@ struct SavedFile {
 };
 
 // The reasons for which a file is left out.
-enum class Obstacle : uint8_t { Differs, Encrypted, Damaged };
+enum class Obstacle : uint8_t { Differs, Unreadable, Encrypted, Damaged };
 
 std::string_view text_of(Obstacle obstacle) {
     if (obstacle == Obstacle::Differs)
         return "the cluster has other content under that path, and a restore replaces nothing. "
                "Restore beside it with --as";
+    if (obstacle == Obstacle::Unreadable)
+        return "the cluster has a damaged file under that path, and a restore replaces nothing. "
+               "Delete that file, and restore again";
     if (obstacle == Obstacle::Encrypted)
         return "only a node with the master key can read encrypted files. Restore @files into a "
                "new node that has the key, and copy from there";
@@ -233,13 +236,28 @@ private:
         const resp::Value info = TRY(job_.link.ask(api::FileInfo{path}));
         if (info.is_error() || info.items.empty()) return false;
         const auto row = kv::from_reply<api::FileRow>(info);
-        const bool is_same = row.etag == entry.etag && row.bytes == entry.bytes;
-        kept_ += is_same;
-        if (is_same)
-            note_restored(entry);
-        else
+        if (row.etag != entry.etag || row.bytes != entry.bytes) {
             left_out_[Obstacle::Differs].push_back(path);
+        } else if (!job_.is_dry_run && TRY(is_damaged(path, entry.bytes))) {
+            left_out_[Obstacle::Unreadable].push_back(path);
+        } else {
+            ++kept_;
+            note_restored(entry);
+        }
         return true;
+    }
+
+    Result<bool> is_damaged(const std::string& path, uint64_t bytes) {
+        if (bytes <= file::kUnchunkedBytesMax) return false;
+        for (uint64_t at = 0; at < bytes; at += kPartBytesUsual) {
+            const resp::Value reply = TRY(job_.link.ask(api::FileGet{path, kPartBytesUsual, at}));
+            if (errors::is(reply, errors::Corrupt)) return true;
+            if (reply.is_error())
+                return fail(Errc::Conflict,
+                            shown(path) + " exists, but cannot be read: " + reply.text.str());
+            show(at);
+        }
+        return false;
     }
 
     void note_restored(const file::Entry& entry) {
@@ -265,10 +283,8 @@ private:
             outcome_.left_out.insert(outcome_.left_out.end(), paths.begin(), paths.end());
         }
         if (kept_ > 0)
-            outcome_.notes.push_back(
-                "nothing was written for " + count_text(kept_, "file") +
-                " that the cluster has with the same ETag and size. If such a file is damaged, "
-                "delete it and restore it again");
+            outcome_.notes.push_back("nothing was written for " + count_text(kept_, "file") +
+                                     " that the cluster has with the same ETag and size");
         if (with_attributes_ > 0)
             outcome_.notes.push_back("the tags, ACLs and object locks of " +
                                      count_text(with_attributes_, "file") + " are not restored");

@@ -1,5 +1,6 @@
 // A topic gets the committed records at their offsets, as in an import from Kafka. Each partition
 // stores how far it has come, so an interrupted run can be repeated.
+#include "base/text.h"
 #include "client/console/text.h"
 #include "client/reply_map.h"
 #include "core/catalogue/units.h"
@@ -67,6 +68,11 @@ public:
         for (int32_t index = 0; index < saved_.partitions; ++index)
             TRY(copy_partition(index));
         if (job_.as == job_.name) TRY(copy_offsets());
+        constexpr size_t kBatchesNamed = 5;
+        if (!outcome_.left_out.empty())
+            outcome_.notes.push_back("the backup lacks the " +
+                                     join_first(outcome_.left_out, kBatchesNamed) +
+                                     ". Try an earlier backup for them");
         return std::move(outcome_);
     }
 
@@ -180,7 +186,12 @@ private:
     Result<> add_batch(const SavedLog& log, const topic::Entry& entry, from_kafka::Chunk& chunk) {
         const auto stored = TRY(log.records.get(
             with_number(log.prefix(topic::Table::Batch), static_cast<uint64_t>(entry.last))));
-        if (!stored) return fail(Errc::Corrupt, "the backup lacks records of " + job_.name);
+        if (!stored) {
+            outcome_.left_out.push_back("offsets " + std::to_string(entry.base()) + " to " +
+                                        std::to_string(entry.last) + " of partition " +
+                                        std::to_string(chunk.partition.index));
+            return {};
+        }
         const records::Head head = TRY(records::read_head(stored->view()));
         if (chunk.codec == records::Codec::None) chunk.codec = head.codec;
         BytesBuilder batch(stored->size());

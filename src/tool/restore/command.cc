@@ -372,6 +372,9 @@ Result<int> restore_then(const RestoreOptions& options, const Caller& caller,
     for (const std::string& server : source->manifest().incomplete_sql)
         caller.tell(source->title() + " may lack commits of PostgreSQL (" + shown(server) +
                     "); asterias backup list shows which backups are complete");
+    if (source->manifest().lost_values)
+        caller.tell(source->title() + " lacks " + source->manifest().lost_text() +
+                    "; asterias backup list shows which backups are complete");
     tell_missing_secrets(*source, options, caller);
     RestoreJob job{options, caller, cluster, *source, began};
     for (const std::string& note : source->notes())

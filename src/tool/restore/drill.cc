@@ -130,6 +130,7 @@ Result<int> conclude_drill(RestoreJob& job) {
         job.faults.push_back("the backup lacks keyspace " + shown(name));
     for (const std::string& name : manifest.incomplete_sql)
         job.faults.push_back("the backup may lack commits of PostgreSQL (" + shown(name) + ")");
+    if (manifest.lost_values) job.faults.push_back("the backup lacks " + manifest.lost_text());
     TRY(verify_drilled(job));
     if (may_have_postgresql(manifest.keyspaces)) TRY_OR_EXIT(check_base_backups(job));
     print_drill(job, restored - job.began - job.comparing,

@@ -103,12 +103,13 @@ port::Task<bool> stores_all_values(NodeShard& home, GroupId group) {
 
 // A false mismatch would discard a good replica, so the snapshot's own log position is checked.
 Result<replica::Digest> digest_at(port::EngineSnapshot& view, const ScrubRequest& request,
-                                  const std::vector<Bytes>& lost) {
+                                  const replica::StandIns& lost) {
     const auto stored = TRY(view.get(replica::applied_key(request.group).view()));
     const auto applied = stored ? replica::decode_applied(*stored) : replica::Applied{};
     if (!applied || applied->index != request.index)
         return fail(Errc::Conflict, "its engine is at another log position");
-    return replica::digest_of(view, request.group, request.slice, {}, lost);
+    replica::ViewWithStandIns readable(view, lost);
+    return replica::digest_of(readable, request.group, request.slice);
 }
 
 void append_hex(std::string& out, const Bytes& bytes) {
@@ -191,7 +192,7 @@ port::Task<Result<ScrubReply>> CopyReader::serve(ScrubRequest request) {
 port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
                                                   std::shared_ptr<port::EngineSnapshot> view) {
     using enum replica::Mending::Kind;
-    std::vector<Bytes> lost;  // all replicas leave these out, so their digests stay comparable
+    replica::StandIns lost;  // all replicas have the same, so their digests stay comparable
     std::string_view found;
     const catalogue::Keyspace* const keyspace = access_.catalogue()->of(request.group);
     const bool is_bulk = keyspace && kv::is_bulk(keyspace->facet());
@@ -224,8 +225,7 @@ port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
             });
         if (mending.kind == Impossible) error = replica::as_damage(error);
         if (mending.kind == Impossible || mending.kind == Unknown) break;
-        if (mending.kind == Lost)
-            lost.insert(std::ranges::lower_bound(lost, mending.key), mending.key);
+        if (mending.kind == Lost) lost[mending.key] = mending.bytes;
         found = lost.empty() ? ScrubReply::kMended : ScrubReply::kLost;
     }
     if (error.code != Errc::Corrupt) co_return fail(Errc::Unavailable, error.context);

@@ -13,6 +13,8 @@ const Feature* LostValues::feature_of(GroupId group) const {
 }
 
 void LostValues::follow(const std::vector<ShardStatus>& shards) {
+    const int64_t repaired = registry_.sum("asterias_repair_values_total");
+    if (std::exchange(repaired_, repaired) < repaired) repaired_at_ = access_.now();
     auto before = std::exchange(lost_, {});
     for (const ShardStatus& shard : shards)
         for (const replica::Status& held : shard.groups) {
@@ -46,7 +48,13 @@ std::vector<Finding> LostValues::findings() const {
                                keyspace_name(*access_.catalogue(), group),
                                "some data is damaged on all replicas" + lost.owners,
                                "All other data is served. " + std::string(feature->after_loss));
-    return admin::about_applications(std::move(found));
+    found = admin::about_applications(std::move(found));
+    if (repaired_ > 0 && access_.now() - repaired_at_ < std::chrono::hours(24))
+        found.emplace_back(FindingCode::RepairFinished, access_.self(), GroupId(), "",
+                           "since its start, the node has fetched " + std::to_string(repaired_) +
+                               " of its batches and chunks again, because it could not read them",
+                           "Check the disk of the machine. The node's log names the files.");
+    return found;
 }
 
 }  // namespace asterias::node

@@ -205,7 +205,8 @@ Repairs::Repairs(RepairParts parts, CallTable& calls, Registry& registry, Log lo
       comparer_(access_, replicas_, registry),
       verifier_(access_, comparer_, replicas_, options_, log),
       mender_(access_, parts.surveyor, replicas_, options_, registry, log),
-      sponsor_(access_, comparer_, parts.replacer, parts.identity, options_, balance_) {
+      sponsor_(access_, comparer_, parts.replacer, parts.identity, options_, balance_),
+      lost_values_(access_, registry) {
     calls.add(kScrub, std::bind_front(&CopyReader::answer, &reader_));
     calls.add(kRenew, std::bind_front(&Sponsor::answer, &sponsor_));
 }

@@ -92,7 +92,7 @@ private:
     Verifier verifier_;
     Mender mender_;
     Sponsor sponsor_;
-    LostValues lost_values_{access_};
+    LostValues lost_values_;
     std::function<void()> restart_;
     std::map<std::pair<GroupId, ReplicaId>, Attempt> attempts_;
     std::string engine_damage_;  // describes the damage, or is empty if none was found

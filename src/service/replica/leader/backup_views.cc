@@ -20,8 +20,10 @@ constexpr std::string_view kViewInUse = "TRYAGAIN nothing was done: this view is
 // elements of deleted collections are skipped.
 class Slice {
 public:
-    Slice(KeyspaceId keyspace, bool only_scripts)
-        : keyspace_(keyspace), next_key_(only_scripts ? kv::script_key(keyspace, "") : Bytes()) {}
+    Slice(KeyspaceId keyspace, bool only_scripts, const StandIns& lost)
+        : keyspace_(keyspace),
+          lost_(lost),
+          next_key_(only_scripts ? kv::script_key(keyspace, "") : Bytes()) {}
 
     // Returns the next cursor, which is empty at the end.
     Result<Bytes> read(port::EngineSnapshot& view, const Bytes& cursor) {
@@ -32,7 +34,12 @@ public:
         TRY(read_keys(view, kv::script_key(keyspace_, "")));
         return full() ? wire::Writer().bytes(next_key_).bytes(next_element_).take() : Bytes();
     }
-    Bytes take_items() { return items_.take(); }
+    // A zero byte comes first for each lost value. No item begins with one, so an earlier version
+    // refuses the slice, and does not call its backup complete.
+    Bytes take_items() {
+        if (left_out_ == 0) return items_.take();
+        return Bytes::copy(std::string(left_out_, '\0') + items_.take().str());
+    }
 
 private:
     bool full() const { return items_.size() + cost_ >= kBackupViewsSliceBytes; }
@@ -47,6 +54,11 @@ private:
     }
 
     Result<> add(const port::KeyValue& record) {
+        if (lost_.contains(record.key)) {
+            ++left_out_;
+            cost_ += record.value.size();
+            return {};
+        }
         kv::encode(items_, TRY(kv::item_of(record.key, record.value)));
         cost_ += kItemCost;
         return {};
@@ -96,9 +108,10 @@ private:
     }
 
     const KeyspaceId keyspace_;
+    const StandIns& lost_;
     Bytes next_key_, next_element_;  // engine keys; the second is empty outside a collection
     wire::Writer items_{kBackupViewsSliceBytes + kBackupViewsStep.bytes};
-    size_t cost_ = 0;
+    size_t cost_ = 0, left_out_ = 0;
 };
 
 // A snapshot of the engine as the commands of the data types read it.
@@ -139,10 +152,11 @@ struct ViewPart {
 
 // Errors: InvalidArgument for a wrong cursor or a value that contradicts itself, and the engine's.
 Result<ViewPart> read_part(port::EngineSnapshot& frozen, KeyspaceId keyspace, bool is_retired,
-                           int64_t step, const Bytes& cursor) {
+                           int64_t step, const Bytes& cursor, const StandIns& lost) {
     if (step == static_cast<int64_t>(kv::ViewStep::Read)) {
-        Slice slice(keyspace, is_retired);
-        Bytes next = TRY(slice.read(frozen, cursor));
+        Slice slice(keyspace, is_retired, lost);
+        ViewWithStandIns readable(frozen, lost);
+        Bytes next = TRY(slice.read(readable, cursor));
         return ViewPart{std::move(next), slice.take_items()};
     }
     const bool reads_keys = step == static_cast<int64_t>(kv::RdbStep::Keys);
@@ -229,12 +243,13 @@ port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, int64_
     const bool is_retired = view->is_retired;
     const auto next = std::make_shared<Result<ViewPart>>();
     const Instant began = group_.now();
-    for (std::string failed;;) {
+    for (Detours detours;;) {
         co_await group_.parts.engine.visit(
-            group_.parts.shard, view->frozen, [=](port::EngineSnapshot& frozen) {
-                *next = read_part(frozen, keyspace, is_retired, step, cursor);
+            group_.parts.shard, view->frozen,
+            [=, lost = detours.stand_ins](port::EngineSnapshot& frozen) {
+                *next = read_part(frozen, keyspace, is_retired, step, cursor, lost);
             });
-        if (*next || !co_await group_.values->mend_next(next->error(), failed)) break;
+        if (*next || !co_await group_.values->mend_next(next->error(), detours)) break;
     }
     view->reading = false;
     kv::Reply reply = kv::Reply::list();

@@ -190,7 +190,8 @@ struct Meter::Tally {
     Sizes added{};                      // by its write, and by those before the next measurement
 
     void go_on(size_t& steps) {
-        FrozenView records(frozen, *view);
+        ViewWithStandIns readable(*view, detours.stand_ins);
+        FrozenView records(frozen, readable);
         try {
             for (; steps > 0 && !spans.empty(); --steps) {
                 Pages::Reading reading{spans.back().from, spans.back().to, kStepRecords};
@@ -211,10 +212,10 @@ struct Meter::Tally {
     }
     // Clears the error if the count can go on. `values` outlives the task.
     port::Task<> mend(ValueMender& values) {
-        if (error && co_await values.mend_next(*error, last_error)) error.reset();
+        if (error && co_await values.mend_next(*error, detours)) error.reset();
     }
     uint64_t number = 0;  // of a measurement
-    std::string last_error{};
+    Detours detours{.needs_only_sizes = true};
 };
 
 std::shared_ptr<Meter::Tally> Meter::tally_of(Overlay::Frozen frozen,

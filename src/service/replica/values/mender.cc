@@ -60,13 +60,17 @@ port::Task<Mending> ValueMender::mend(Error error) {
     port::OneShot<Mending::Kind> done(group_.parts.shard);
     group_.scope.spawn("replica.mend_value", mend_one(*name, &done));
     const Mending::Kind kind = co_await done;
-    co_return Mending{kind, name->key};
+    co_return Mending{kind, name->key, port::bytes_named_by(name->value)};
 }
 
-port::Task<bool> ValueMender::mend_next(Error error, std::string& last) {
-    if (std::exchange(last, error.context) == error.context) co_return false;
+port::Task<bool> ValueMender::mend_next(Error error, Detours& detours) {
+    using enum Mending::Kind;
+    if (std::exchange(detours.last_error, error.context) == error.context) co_return false;
     const Mending mending = co_await mend(std::move(error));
-    co_return mending.kind == Mending::Kind::Mended;
+    if (mending.kind == Mended) co_return true;
+    if (mending.key.empty() || (mending.kind != Lost && !detours.needs_only_sizes)) co_return false;
+    detours.stand_ins[mending.key] = mending.bytes;
+    co_return true;
 }
 
 port::Task<> ValueMender::mend_one(port::NamedRow name, port::OneShot<Mending::Kind>* done) {

@@ -7,6 +7,7 @@
 
 #include "base/backoff.h"
 #include "service/replica/values/exchange.h"
+#include "service/replica/values/stand_ins.h"
 
 namespace asterias::replica {
 
@@ -19,6 +20,14 @@ struct Mending {
     };
     Kind kind = Kind::Unknown;
     Bytes key{};
+    size_t bytes = 0;  // of the value
+};
+
+// What a pass over a group remembers of its failed reads.
+struct Detours {
+    bool needs_only_sizes = false;  // otherwise only a lost value gets a stand-in
+    StandIns stand_ins{};
+    std::string last_error{};
 };
 
 class ValueMender {
@@ -29,9 +38,8 @@ public:
     bool is_on() const;
     // `error` is that of a read. The replica may close while the task waits.
     port::Task<Mending> mend(Error error);
-    // Returns true if the read is worth repeating. `last` remembers the error of the attempt
-    // before, and outlives the task.
-    port::Task<bool> mend_next(Error error, std::string& last);
+    // Returns true if the read is worth repeating. `detours` outlives the task.
+    port::Task<bool> mend_next(Error error, Detours& detours);
     // Looks for rows that lack their values, as an install may leave them.
     void search();
     void expect_spares() { may_have_spares_ = true; }
