@@ -4,6 +4,7 @@ import json
 import os
 import socket
 
+import _mqtt
 import pytest
 from _cluster import PATIENT, Cluster, fetch, run
 from _locks import surely
@@ -57,6 +58,18 @@ def test_clients_that_do_not_read_make_only_new_clients_wait(node):
         assert late.reply() == large
     poll(lambda: node.metric("asterias_net_client_bytes") == 0, PATIENCE, "the memory's return")
     assert node.metric(WAITING) == 0
+
+
+@pytest.mark.cluster(nodes=1, mqtt=True, options=["--memory", "1GiB", *PATIENT])
+def test_unread_messages_stay_within_the_share_of_clients(node):
+    with contextlib.ExitStack() as stack:
+        clients = (contextlib.closing(_mqtt.Client(node.mqtt)) for _ in range(61))
+        publisher, *deaf = map(stack.enter_context, clients)
+        for client in deaf:
+            client.subscribe("news")
+        for _ in range(12):
+            publisher.publish("news", VALUE[:1_000_000])
+            assert node.metric("asterias_net_client_bytes") < 128 * MIB
 
 
 def write(cluster, mib: int, keys: int) -> None:

@@ -255,7 +255,7 @@ bool Connection::may_send(uint16_t channel, size_t bytes) {
     const size_t unread = socket_->unsent();
     // A channel that is waiting for room sends nothing until on_room() wakes it.
     if (unread <= port::kHighOutputMark && !waiting_for_room_.contains(channel) &&
-        (parts_.unread_bytes <= kBuffersBytesMax || unread + bytes <= kSmallBytes))
+        (parts_.unread_bytes <= parts_.unread_bytes_max || unread + bytes <= kSmallBytes))
         return true;
     waiting_for_room_.insert(channel);
     return false;
@@ -329,8 +329,8 @@ void Connection::tick() {
     if (unread_bytes_ > 0 || is_paused_ || !waiting_for_room_.empty()) make_room();
     if (is_paused_ || has_eof_) last_heard_ = now;
     const Duration heartbeat = seconds(terms_.heartbeat_seconds);
-    const bool is_stuck = parts_.unread_bytes > kBuffersBytesMax && unread_bytes_ > kSmallBytes &&
-                          now - last_read_ > kReadTime;
+    const bool is_stuck = parts_.unread_bytes > parts_.unread_bytes_max &&
+                          unread_bytes_ > kSmallBytes && now - last_read_ > kReadTime;
     if (state_ >= State::Failed) return now - waited_from_ > kCloseTime ? end() : void();
     if (state_ < State::Open
             ? now - waited_from_ >

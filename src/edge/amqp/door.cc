@@ -4,6 +4,7 @@
 #include "edge/shared/connections.h"
 #include "edge/shared/drain.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/unread_budget.h"
 
 namespace asterias::edge_amqp {
 
@@ -27,6 +28,7 @@ Metrics::Metrics(Registry& registry)
 
 AmqpParts::AmqpParts(edge::Gateway& owner, const Options& settings)
     : gateway(owner),
+      unread_bytes_max(edge::unread_budget(owner.options, kBuffersBytesMax)),
       options(settings),
       metrics(owner.registry),
       logins(owner.shard, owner.options.guard, "amqp"),

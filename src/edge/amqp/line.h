@@ -29,6 +29,7 @@ struct AmqpParts {
     AmqpParts(edge::Gateway& owner, const Options& settings);
 
     edge::Gateway& gateway;
+    const size_t unread_bytes_max;
     const Options& options;
     Metrics metrics;
     const edge::Logins logins;

@@ -120,7 +120,7 @@ void LargeResponse::on_room() {
 // While unread output is above its own limit, the connections that hold it are closed instead.
 void LargeResponse::tick(Instant now) {
     const Buffers& buffers = call_.parts().buffers;
-    if (buffers.unread_bytes > kBuffersBytesMax) last_progress_ = now;
+    if (buffers.unread_bytes > buffers.bytes_max) last_progress_ = now;
     if (!completion_ && buffers.is_used_up() && now - last_progress_ > kRequestTimeout)
         call_.fail({Code::Unavailable,
                     "asterias: the client did not read its response (etcd-buffers-bytes-max)"});

@@ -13,6 +13,7 @@
 #include "edge/etcd/methods.h"
 #include "edge/etcd/options.h"
 #include "edge/etcd/watches.h"
+#include "edge/shared/unread_budget.h"
 #include "facet/etcd/completion.h"
 #include "proto/grpc/framing.h"
 #include "proto/grpc/transport.h"
@@ -23,10 +24,11 @@ namespace asterias::edge_etcd {
 // etcd-buffers-bytes-max, only the oldest one goes on, so that each is completed in turn.
 // Threading: one shard.
 struct Buffers {
+    size_t bytes_max = kBuffersBytesMax;
     size_t gathered_bytes = 0, unread_bytes = 0;
     std::list<size_t> gathered{};  // the bytes of each response, the oldest first
 
-    bool is_used_up() const { return gathered_bytes + unread_bytes >= kBuffersBytesMax; }
+    bool is_used_up() const { return gathered_bytes + unread_bytes >= bytes_max; }
 };
 
 // The share of one response.
@@ -43,7 +45,7 @@ public:
     void set(size_t bytes) { all_.gathered_bytes += bytes - std::exchange(*own_, bytes); }
     bool may_grow() const {
         return !all_.is_used_up() ||
-               (own_ == all_.gathered.begin() && all_.unread_bytes <= kBuffersBytesMax);
+               (own_ == all_.gathered.begin() && all_.unread_bytes <= all_.bytes_max);
     }
 
 private:
@@ -73,7 +75,7 @@ struct EtcdParts {
     Withdrawals withdrawals{gateway, backend};
     CallCounts call_counts{options.node->call_counts};
     Compactor compactor{gateway, backend, options};
-    Buffers buffers{};
+    Buffers buffers{edge::unread_budget(gateway.options, kBuffersBytesMax)};
     size_t calls = 0, request_bytes = 0, watched_bytes = 0;
 };
 

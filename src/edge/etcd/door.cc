@@ -145,8 +145,8 @@ void Connection::on_finished(grpc::StreamId stream) {
 
 // Watches also share a limit across connections, because one change can go to thousands of them.
 bool Connection::is_full(grpc::StreamId stream) {
-    const bool is_flooded =
-        parts_.buffers.unread_bytes > 2 * kBuffersBytesMax && calls_.at(stream).has_watches();
+    const bool is_flooded = parts_.buffers.unread_bytes > 2 * parts_.buffers.bytes_max &&
+                            calls_.at(stream).has_watches();
     const bool is_full = has_ended_ || is_flooded ||
                          transport_->unsent(stream) > kStreamUnreadBytes ||
                          transport_->unsent() > kConnectionUnreadBytes || !may_send(0);
@@ -155,7 +155,8 @@ bool Connection::is_full(grpc::StreamId stream) {
 }
 
 bool Connection::may_send(size_t bytes) const {
-    return parts_.buffers.unread_bytes <= kBuffersBytesMax || unread_bytes_ + bytes <= kSmallBytes;
+    return parts_.buffers.unread_bytes <= parts_.buffers.bytes_max ||
+           unread_bytes_ + bytes <= kSmallBytes;
 }
 
 void Connection::flush_later() {
@@ -199,7 +200,8 @@ void Connection::tick() {
     if (now - last_request_ > kRequestTimeout) return end();
     if (!transport_) return;
     count_unread();
-    if (parts_.buffers.unread_bytes > kBuffersBytesMax && now - last_read_ > kRequestTimeout)
+    if (parts_.buffers.unread_bytes > parts_.buffers.bytes_max &&
+        now - last_read_ > kRequestTimeout)
         return end();
     for (auto& [stream, call] : calls_)
         call.tick(now);

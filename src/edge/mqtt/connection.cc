@@ -256,14 +256,14 @@ void Connection::count_unread() {
 }
 
 bool Connection::has_room_for_live(size_t bytes) {
-    if (parts.unread_bytes > kBuffersBytesMax) return unread_bytes_ + bytes <= kSmallBytes;
+    if (parts.unread_bytes > parts.unread_bytes_max) return unread_bytes_ + bytes <= kSmallBytes;
     if (unread_bytes_ > kUnreadBytesMax) count_unread();
     return unread_bytes_ <= kUnreadBytesMax;
 }
 
 // This limit is higher than the one for live messages, so they cannot starve stored messages.
 bool Connection::has_room_for_page() {
-    return parts.unread_bytes <= kBuffersBytesMax &&
+    return parts.unread_bytes <= parts.unread_bytes_max &&
            socket_->unsent() <= kUnreadBytesMax + port::kHighOutputMark;
 }
 
@@ -288,7 +288,7 @@ void Connection::tick() {
         return fail(
             session_ ? Fault{Reason::KeepAliveTimeout, "the keep-alive time has passed"}
                      : Fault{Reason::Unspecified, "no login came in 10 s (mqtt-connect-timeout)"});
-    const bool is_in_the_way = parts.unread_bytes > kBuffersBytesMax && unread_bytes_ > 0;
+    const bool is_in_the_way = parts.unread_bytes > parts.unread_bytes_max && unread_bytes_ > 0;
     if (unread_bytes_ > 2 * kUnreadBytesMax || (is_in_the_way && now - last_short_ > kReadTime))
         fail({Reason::QuotaExceeded,
               "the client reads too slowly (mqtt-unread-bytes-max, mqtt-buffers-bytes-max)"});

@@ -4,6 +4,7 @@
 #include "edge/shared/connections.h"
 #include "edge/shared/drain.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/unread_budget.h"
 
 namespace asterias::edge_mqtt {
 
@@ -21,6 +22,7 @@ Metrics::Metrics(Registry& registry)
 
 MqttParts::MqttParts(edge::Gateway& owner)
     : gateway(owner),
+      unread_bytes_max(edge::unread_budget(owner.options, kBuffersBytesMax)),
       metrics(owner.registry),
       logins(owner.shard, owner.options.guard, "mqtt"),
       wrong_passwords(owner.log.named("mqtt")),

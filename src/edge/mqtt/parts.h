@@ -25,6 +25,7 @@ struct MqttParts {
     explicit MqttParts(edge::Gateway& owner);
 
     edge::Gateway& gateway;
+    const size_t unread_bytes_max;
     Metrics metrics;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;

@@ -34,32 +34,28 @@ std::vector<kv::Pair> scan_batches(const Log& log, const std::vector<Entry>& ent
     try {
         auto found = log.store().range(log.batch_key(entries.front().last),
                                        log.batch_key(entries.back().last + 1), entries.size());
-        if (found.size() < entries.size()) found.clear();
+        CHECK(found.size() == entries.size(), "every entry has its batch");
         return found;
     } catch (const kv::UnreadableValue&) {
         return {};
     }
 }
 
-// Removes the entries without a batch, and all from the first batch on that cannot be read. Returns
-// nothing if only such a batch keeps the result empty.
+// Cuts `entries` off before a batch that cannot be read.
 // Requires: the entries are consecutive, and `bytes` is their total size.
-std::optional<Bytes> read_batches(const Log& log, std::vector<Entry>& entries, uint64_t bytes) {
+Bytes read_batches(const Log& log, std::vector<Entry>& entries, uint64_t bytes) {
     log.store().expect(bytes / 2);  // moves a long read off the shard before it copies any data
     BytesBuilder out(bytes);
     const auto found = scan_batches(log, entries, bytes);
-    size_t kept = 0;
-    try {
-        for (size_t i = 0; i < entries.size(); ++i) {
-            const Bytes batch = found.empty() ? log.batch(entries[i]) : found[i].value;
-            if (batch.empty()) continue;
-            records::append_at(out, batch.view(), entries[i].base());
-            entries[kept++] = entries[i];
+    for (size_t i = 0; i < entries.size(); ++i) {
+        try {
+            records::append_at(out,
+                               found.empty() ? log.batch(entries[i]).view() : found[i].value.view(),
+                               entries[i].base());
+        } catch (const kv::UnreadableValue&) {
+            entries.resize(i);
         }
-    } catch (const kv::UnreadableValue&) {
-        if (kept == 0) return std::nullopt;
     }
-    entries.resize(kept);
     return out.take();
 }
 
@@ -147,12 +143,12 @@ private:
 
     Candidate highest_in(const Log& log, const Entry& entry) {
         Candidate highest;
-        log.for_each_record(entry, [&](const records::Record& record) {
+        records::for_each_record(log.batch_to_open(entry), [&](const records::Record& record) {
             work_ += work_of(record);
             if (record.timestamp > highest.time && record.offset >= log.head.start)
                 highest = {.time = record.timestamp, .from = record.offset, .is_record = true};
             return true;
-        });
+        }).value();
         return highest;
     }
 
@@ -160,14 +156,14 @@ private:
         log.for_each_entry(from, to, [&](const Entry& entry) {
             work_ += kWorkOfEntry;
             if (entry.latest < time) return true;
-            log.for_each_record(entry, [&](const records::Record& record) {
+            records::for_each_record(log.batch_to_open(entry), [&](const records::Record& record) {
                 work_ += work_of(record);
                 if (found.offset < 0 && record.timestamp >= time && record.offset >= from) {
                     found.offset = record.offset;
                     found.timestamp = record.timestamp;
                 }
                 return true;
-            });
+            }).value();
             return found.offset < 0;
         });
     }
@@ -189,26 +185,21 @@ Fetched fetch(Logs& logs, const Fetch& request) {
             continue;
         }
         if (batches >= kBatchesOfFetch || (batches > 0 && room < records::kHeadBytes)) continue;
-        const int64_t end = visible_end(*log, request.reads_committed);
         std::vector<Entry> entries;
-        for (int64_t from = item.offset; entries.empty();) {
-            uint64_t bytes = 0;
-            log->for_each_entry(from, end, [&](const Entry& entry) {
-                const bool is_first = batches == 0 && entries.empty();
-                if (!is_first && bytes + entry.bytes > std::min(room, item.bytes_max)) return false;
+        uint64_t bytes = 0;
+        log->for_each_entry(
+            item.offset, visible_end(*log, request.reads_committed), [&](const Entry& entry) {
+                if (batches > 0 && bytes + entry.bytes > std::min(room, item.bytes_max))
+                    return false;
                 entries.push_back(entry);
                 bytes += entry.bytes;
+                ++batches;
                 return entries.size() < kBatchesOfPartition;
             });
-            if (entries.empty()) break;
-            from = entries.back().last + 1;
-            auto read = read_batches(*log, entries, bytes);
-            if (!read) out.position.refusal = Refusal::Unreadable;
-            out.batches = std::move(read).value_or(Bytes());
-        }
-        if (out.batches.empty()) continue;
-        batches += entries.size();
-        room -= std::min<uint64_t>(room, out.batches.size());
+        if (entries.empty()) continue;
+        room -= std::min(room, bytes);
+        out.batches = read_batches(*log, entries, bytes);
+        if (entries.empty()) out.position.refusal = Refusal::Unreadable;
         if (request.reads_committed) out.aborted = aborted_among(*log, entries, out.batches.view());
     }
     return answer;

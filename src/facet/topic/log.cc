@@ -76,19 +76,12 @@ std::vector<Entry> Log::entries(int64_t from, int64_t to, size_t limit) const {
 // The decompressed size is unknown, so a compressed batch is always read off the shard's thread.
 Bytes Log::batch_to_open(const Entry& entry) const {
     const Bytes stored = batch(entry);
-    if (stored.empty()) return {};
     const bool is_plain = records::read_head(stored.view()).value().codec == records::Codec::None;
     store_.expect(is_plain ? entry.bytes + 64 * static_cast<uint64_t>(entry.count)
                            : records::kInflatedBytesMax);
     BytesBuilder out(stored.size());
     records::append_at(out, stored.view(), entry.base());
     return out.take();
-}
-
-void Log::for_each_record(const Entry& entry,
-                          const std::function<bool(const records::Record&)>& visit) const {
-    if (const Bytes found = batch_to_open(entry); !found.empty())
-        records::for_each_record(found, visit).value();
 }
 
 bool Log::is_aborted(const Entry& entry) const {

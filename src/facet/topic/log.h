@@ -55,14 +55,9 @@ public:
         }
     }
     // Returns the batch as stored. Its header still has the base offset that the producer sent.
-    // The result is empty if the partition was restored from a backup that lacks the batch.
-    Bytes batch(const Entry& entry) const {
-        return store_.get(batch_key(entry.last)).value_or(Bytes());
-    }
+    Bytes batch(const Entry& entry) const { return store_.get(batch_key(entry.last)).value(); }
     // Returns the batch with its real base offset, for a command that decodes the records.
     Bytes batch_to_open(const Entry& entry) const;
-    void for_each_record(const Entry& entry,
-                         const std::function<bool(const records::Record&)>& visit) const;
     bool is_aborted(const Entry& entry) const;
     // Returns the base offset of the last batch before the stable offset.
     int64_t last_stable_base() const;

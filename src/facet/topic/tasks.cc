@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/checksum/crc32c.h"
 #include "base/hash.h"
-#include "core/collection/unreadable.h"
 #include "facet/topic/log.h"
 #include "facet/topic/producers.h"
 
@@ -156,7 +155,7 @@ private:
             later.all.clear();
             ++state_.unread;
         };
-        log_.for_each_record(entry, [&](const records::Record& record) {
+        records::for_each_record(log_.batch_to_open(entry), [&](const records::Record& record) {
             if (record.offset < state_.read_to) return true;
             bytes_ += work_of(record);
             if (records_ < kRecordsOfStep)
@@ -165,7 +164,7 @@ private:
                 later.all.push_back(sighting_of(record, later.base));
             if (std::ssize(later.all) == kRecordsOfStep) put_aside();
             return true;
-        });
+        }).value();
         if (!later.all.empty()) put_aside();
     }
 
@@ -253,12 +252,12 @@ private:
             int64_t to = log_.head.stored_from;
             if (*next >= to) {
                 const Entry entry = log_.entries(*next, log_.head.end, 1).at(0);
-                const auto keeps = [&](const records::Record& record) {
-                    bytes_ += work_of(record);
-                    return !std::ranges::binary_search(marks, record.offset);
-                };
-                if (const Bytes batch = log_.batch_to_open(entry); !batch.empty())
-                    log_.replace(entry, records::filter(batch, keeps).value());
+                log_.replace(
+                    entry,
+                    records::filter(log_.batch_to_open(entry), [&](const records::Record& record) {
+                        bytes_ += work_of(record);
+                        return !std::ranges::binary_search(marks, record.offset);
+                    }).value());
                 to = entry.last + 1;
             }
             const auto end = std::lower_bound(next, marks.end(), to);
@@ -310,12 +309,7 @@ int64_t compact(Log& log) {
     }
     Compactor compactor(log);
     const int64_t prune_ms = compactor.prune();
-    try {
-        if (log.policy().compacts) return std::min(prune_ms, compactor.step());
-    } catch (const kv::UnreadableValue&) {
-        // The batch may come back. If it were skipped, its records could outlive their tombstones.
-        return std::min(prune_ms, log.store().now_ms() + kUsualLagMs);
-    }
+    if (log.policy().compacts) return std::min(prune_ms, compactor.step());
     compactor.drop_unread();
     return prune_ms;
 }
