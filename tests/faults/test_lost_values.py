@@ -1,10 +1,12 @@
 """A value that no replica can read stops neither backups, nor size limits, nor retention."""
+import _kafka
 import pytest
-from _cli import CHECK_FAILED, REFUSED, asterias, finished, told
+from _cli import CHECK_FAILED, DONE, REFUSED, asterias, await_why, finished, told
 from _cluster import PATIENT, run
 from _damage import flip
 from _locks import surely
 from _packs import append, packs_of, place_of, stop, upload
+from _sites import Standby, await_copy, site
 from _tap import PATIENCE, poll
 from _topics import is_error, read, read_all, values
 
@@ -28,9 +30,13 @@ def test_a_backup_saves_all_other_data_and_says_what_it_lacks(
     run("backup", "prune", tmp_path, "--keep", 1, code=0)
     listing = run("backup", "list", tmp_path).stdout
     assert complete in listing and listing.count("WITHOUT 4 damaged batches") == 1
+    assert "lacks 4 damaged" in run("backup", "verify", tmp_path, code=CHECK_FAILED).stdout
 
-    (new,) = start_cluster(nodes=1).nodes
+    (new,) = start_cluster(nodes=1, kafka=True).nodes
     assert b"lacks 4 damaged batches" in finished(new, "restore", tmp_path).stderr
+    assert "b/lost" in str(told(new, "verify", "@files", code=CHECK_FAILED))
+    consumed = _kafka.read_all({"bootstrap.servers": _kafka.servers(new)}, "orders", 1)
+    assert [message.offset() for message in consumed] == [0, 1, 2, 3, 6, 7, 8]
     alone = told(new, "restore", tmp_path, "--topic", "orders", "--as", "alone", code=CHECK_FAILED)
     assert alone["left_out"] == [f"offsets {at} to {at} of partition 0" for at in (4, 5, 9)]
     for topic in "orders", "alone":
@@ -79,3 +85,39 @@ def test_retention_goes_on_while_compaction_waits_at_a_lost_batch(cluster, node)
     poll(
         lambda: values(read(node, "orders", "COUNT", 1)) == [records[6]], PATIENCE, "the retention"
     )
+
+
+def test_why_remembers_a_loss_after_a_restart_and_a_scheduled_backup_names_it(
+    cluster, node, tmp_path
+):
+    lose(cluster, upload(node, "lost", 1))
+    asterias(node, "backup", "schedule", tmp_path, "--unencrypted")
+    await_why(node, CHECK_FAILED, "b/lost")
+    status = ("backup", "status")
+    poll(lambda: b"is damaged on all" in finished(node, *status).stdout, PATIENCE, "the cause")
+    asterias(node, "backup", "schedule", "--off")
+    assert node.terminate() == DONE
+    node.options = [*node.options, "--scrub-interval", "0"]
+    cluster.revive(node)
+    await_why(node, CHECK_FAILED, "b/lost")
+
+
+def test_the_last_copy_in_the_cache_is_stored_again(node):
+    records = append(node, 1)
+    asterias(node, "verify")
+    flip(*place_of(node, records[0]))
+    finished(node, "verify")
+    poll(lambda: place_of(node, records[0]), PATIENCE, "a good copy on the disk")
+
+
+@pytest.mark.long
+def test_a_standby_with_a_lost_value_refuses_a_planned_switch(cluster, node, start_cluster):
+    content = upload(node, "lost", 1)
+    standby = start_cluster(Standby(site(cluster, "invite")["token"], nodes=1))
+    await_copy(standby)
+    lose(standby, content)
+    await_copy(standby)
+    finished(standby.nodes[0], "verify")
+    await_why(standby.nodes[0], CHECK_FAILED, "Do not delete this data at the primary")
+    assert "is damaged" in asterias(standby.nodes[0], "site", "promote", code=REFUSED)
+    site(standby, "promote", "--allow-missing")

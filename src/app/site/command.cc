@@ -15,6 +15,7 @@
 #include "service/site/driver.h"
 #include "tool/sql/founding.h"
 #include "tool/sql/revive.h"
+#include "wire/admin/findings.h"
 #include "wire/admin/status.h"
 #include "wire/errors/kinds.h"
 
@@ -147,6 +148,18 @@ void check_postgres(const Invocation& call, admin::Plan& plan) {
                                  ", or add --allow-missing");
 }
 
+// An operator who may not see the findings can still switch.
+void check_damage(const Invocation& call, admin::Plan& plan) {
+    const auto answer = http_ask(call.address(), "GET", "/v1/why", seconds(10));
+    if (!answer || answer->code != 200)
+        return call.caller.tell("this site was not checked for damaged data");
+    const auto diagnosis = admin::from_text<admin::Diagnosis>(answer->body);
+    for (const admin::Finding& finding : diagnosis.findings)
+        if (finding.is(admin::FindingCode::ValuesLost))
+            plan.obstacles.push_back("at this site, " + finding.what +
+                                     ". Set the standby up again, or add --allow-missing");
+}
+
 std::expected<void, int> check_promotion(Invocation& call, const Site& status, bool was_primary) {
     if (was_primary)
         return pass_plan(
@@ -155,8 +168,10 @@ std::expected<void, int> check_promotion(Invocation& call, const Site& status, b
     admin::Plan plan = TRY(ask_plan(call, "promote", {"force", "allow_missing"}));
     // A standby answers no read before it shows a moment.
     if (is_in(status, Phase::Following) && status.lag_ms && !status.wants_switch &&
-        !call.arguments.flag("force") && !call.arguments.flag("allow_missing"))
+        !call.arguments.flag("force") && !call.arguments.flag("allow_missing")) {
         check_postgres(call, plan);
+        check_damage(call, plan);
+    }
     return pass_plan(call, plan);
 }
 
@@ -380,8 +395,9 @@ std::vector<Operation> switching_operations() {
          .changes = true,
          .parameters =
              {site_flag("force", "The primary is lost: give up its last writes"),
-              site_flag("allow_missing",
-                        "Switch although this site lacks master keys, or cannot run PostgreSQL"),
+              site_flag(
+                  "allow_missing",
+                  "Switch although this site lacks master keys or data, or cannot run PostgreSQL"),
               yes, dry_run_parameter(), timeout_parameter()},
          .handler = answer_site,
          .run = run_site_promote},

@@ -34,7 +34,7 @@ std::vector<kv::Pair> scan_batches(const Log& log, const std::vector<Entry>& ent
     try {
         auto found = log.store().range(log.batch_key(entries.front().last),
                                        log.batch_key(entries.back().last + 1), entries.size());
-        CHECK(found.size() == entries.size(), "every entry has its batch");
+        if (found.size() < entries.size()) found.clear();
         return found;
     } catch (const kv::UnreadableValue&) {
         return {};
@@ -64,10 +64,11 @@ std::vector<Aborted> aborted_among(const Log& log, const std::vector<Entry>& ent
     std::vector<Aborted> aborted;
     std::set<int64_t> seen;
     for (const Entry& entry : entries) {
-        if (entry.transaction && seen.insert(*entry.transaction).second && log.is_aborted(entry))
-            aborted.push_back(
-                {records::read_head(batches).value().producer.id, *entry.transaction});
-        batches.remove_prefix(entry.bytes);
+        const records::Head head = records::read_head(batches).value();
+        if (entry.transaction && head.count > 0 && seen.insert(*entry.transaction).second &&
+            log.is_aborted(entry))
+            aborted.push_back({head.producer.id, *entry.transaction});
+        batches.remove_prefix(head.bytes);
     }
     std::ranges::sort(aborted, {}, &Aborted::first_offset);
     return aborted;

@@ -73,6 +73,12 @@ std::vector<Entry> Log::entries(int64_t from, int64_t to, size_t limit) const {
     return found;
 }
 
+Bytes Log::batch(const Entry& entry) const {
+    auto stored = store_.get(batch_key(entry.last));
+    return stored ? std::move(*stored)
+                  : records::build_empty(static_cast<int32_t>(entry.last_delta));
+}
+
 // The decompressed size is unknown, so a compressed batch is always read off the shard's thread.
 Bytes Log::batch_to_open(const Entry& entry) const {
     const Bytes stored = batch(entry);

@@ -55,7 +55,8 @@ public:
         }
     }
     // Returns the batch as stored. Its header still has the base offset that the producer sent.
-    Bytes batch(const Entry& entry) const { return store_.get(batch_key(entry.last)).value(); }
+    // It has no records if the partition was restored from a backup that lacks the batch.
+    Bytes batch(const Entry& entry) const;
     // Returns the batch with its real base offset, for a command that decodes the records.
     Bytes batch_to_open(const Entry& entry) const;
     bool is_aborted(const Entry& entry) const;

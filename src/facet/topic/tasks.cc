@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/checksum/crc32c.h"
 #include "base/hash.h"
+#include "core/collection/unreadable.h"
 #include "facet/topic/log.h"
 #include "facet/topic/producers.h"
 
@@ -309,7 +310,12 @@ int64_t compact(Log& log) {
     }
     Compactor compactor(log);
     const int64_t prune_ms = compactor.prune();
-    if (log.policy().compacts) return std::min(prune_ms, compactor.step());
+    try {
+        if (log.policy().compacts) return std::min(prune_ms, compactor.step());
+    } catch (const kv::UnreadableValue&) {
+        // The batch may come back. If it were skipped, its records could outlive their tombstones.
+        return std::min(prune_ms, log.store().now_ms() + kUsualLagMs);
+    }
     compactor.drop_unread();
     return prune_ms;
 }

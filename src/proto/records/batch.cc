@@ -384,6 +384,13 @@ Bytes build_marker(Producer producer, bool commits, int64_t timestamp) {
     return build_with(head, {&marker, 1}).bytes;
 }
 
+Bytes build_empty(int32_t last_offset_delta) {
+    return assemble({.last_offset_delta = last_offset_delta,
+                     .base_timestamp = kNoTime,
+                     .max_timestamp = kNoTime},
+                    "");
+}
+
 Result<Bytes> filter(const Bytes& batch, const std::function<bool(const Record&)>& keeps) {
     const Opened opened = TRY(open_batch(batch));
     Head head = opened.head;

@@ -137,6 +137,8 @@ Valid build(std::span<const Record> records, const BuildOptions& options = {});
 
 // Builds the control batch that ends a transaction.
 Bytes build_marker(Producer producer, bool commits, int64_t timestamp);
+// Builds a batch without records, which takes a consumer past its offsets.
+Bytes build_empty(int32_t last_offset_delta);
 // Returns the batch with only the records that `keeps` accepts, or empty bytes if none is left.
 // Offsets, timestamps and the header's offset range are preserved. Errors: as for validate().
 Result<Bytes> filter(const Bytes& batch, const std::function<bool(const Record&)>& keeps);

@@ -66,6 +66,10 @@ port::Task<Result<Slice>> slice_on(node::NodeShard& home, RowsWanted wanted) {
                                                  " that has applied entry " +
                                                  to_string(wanted.at_least) + " can be reached"};
     replica::Replica* const held = home.replicas().find(wanted.group);
+    if (held && held->is_faulty() && !held->status().lost_values.empty())
+        co_return fail(
+            Errc::Corrupt,
+            "some of its data is damaged on all replicas. Delete the data that asterias why names");
     if (!held || home.context().closing || home.replicas().changing(wanted.group) ||
         held->is_faulty() || held->committed_in_journal() < wanted.at_least)
         co_return std::unexpected(elsewhere);

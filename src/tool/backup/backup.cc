@@ -4,6 +4,7 @@
 #include <deque>
 #include <mutex>
 #include <random>
+#include <set>
 #include <thread>
 
 #include <fmt/format.h>
@@ -15,6 +16,7 @@
 #include "client/console/version.h"
 #include "core/store/facet.h"
 #include "core/store/request_result.h"
+#include "facet/chunk/calls.h"
 #include "facet/secrets/secrets.h"
 #include "tool/archive/manifest.h"
 #include "tool/backup/backup_cut.h"
@@ -269,6 +271,7 @@ private:
     Result<std::optional<std::string>> save_all() {
         manifest_.keyspaces.clear();
         manifest_.lost_values = 0;
+        sizes_of_lost_.clear();
         gaps_ = {};
         for (FrozenKeyspace& keyspace : frozen_) {
             const auto saved = save(keyspace);
@@ -360,7 +363,11 @@ private:
             group.cursor = slice.next.empty() ? std::nullopt : std::optional(slice.next);
             group.away = slice.away;
             saved_.bytes += slice.bytes;
-            manifest_.lost_values += slice.lost_values;
+            manifest_.lost_values += slice.lost.size();
+            if (kv::is_chunks(facet_))
+                for (const Bytes& key : slice.lost)
+                    sizes_of_lost_.insert(std::to_underlying(chunk::Table::Size) +
+                                          key.suffix(1).str());
             progress_->show(keys_before_ + saved_.keys, keys_before_ + saved_.keys);
             pace_.rest(slice.bytes, slice.took * kRestFactor);
         }
@@ -374,6 +381,7 @@ private:
     }
 
     Result<> add(const kv::Item& item) {
+        if (kv::is_chunks(facet_) && sizes_of_lost_.contains(item.key.view())) return {};
         if (item.space == kv::Space::Data) {
             ++saved_.keys;
             if (!is_application_database(item.database()))
@@ -402,6 +410,8 @@ private:
     archive::Keyspace saved_;             // the keyspace that is being read
     kv::Facet facet_ = kv::Facet::None;   // of that keyspace
     secrets::Gaps gaps_;
+    // All checks take the size of a chunk as proof that the chunk exists.
+    std::set<std::string, std::less<>> sizes_of_lost_;
     archive::Chunker chunker_;
     uint64_t keys_before_ = 0;
     std::optional<Progress> progress_;

@@ -209,8 +209,11 @@ Result<BackupCluster::Slice> BackupCluster::read(const FrozenView& view,
     if (static_cast<uint64_t>(reply.items[3].integer) != view.index)
         return fail(Errc::Cancelled, std::string(kv::kNoView));
     const Bytes& content = reply.items[1].text;
-    const size_t lost = std::min(content.view().find_first_not_of('\0'), content.size());
-    auto items = kv::decode_items(content.suffix(lost));
+    std::vector<Bytes> lost;
+    size_t begin = 0;
+    for (wire::Reader in(content); !in.at_end() && in.u8() == 0 && in.ok(); begin = in.position())
+        lost.push_back(in.bytes());
+    auto items = kv::decode_items(content.suffix(begin));
     if (!items)
         return fail(
             Errc::Unsupported,
@@ -218,10 +221,10 @@ Result<BackupCluster::Slice> BackupCluster::read(const FrozenView& view,
             "of the nodes");
     return Slice{reply.items[0].text.str(),
                  std::move(*items),
-                 content.size() - lost,
+                 content.size() - begin,
                  microseconds(reply.items[2].integer),
                  reply.items.size() > 4 ? reply.items[4].text.str() : "",
-                 lost};
+                 std::move(lost)};
 }
 
 Result<> BackupCluster::close(const FrozenView& view) {

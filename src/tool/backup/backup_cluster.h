@@ -85,9 +85,9 @@ public:
         std::string next;  // the next cursor, or empty at the end
         std::vector<kv::Item> items;
         uint64_t bytes = 0;
-        Duration took{};     // the leader's time for the read
-        std::string away{};  // for a ring, the nodes whose replicas were not read
-        uint64_t lost_values = 0;
+        Duration took{};            // the leader's time for the read
+        std::string away{};         // for a ring, the nodes whose replicas were not read
+        std::vector<Bytes> lost{};  // the keys of elements that no replica can read
     };
     // The next calls fail with NotFound if the group is gone, and Cancelled if the view is lost.
     Result<FrozenView> freeze(const LiveGroup& group);

@@ -157,7 +157,9 @@ public:
                                             id, name, content));
             whole = false;
         }
-        return whole && broken == 0;
+        if (manifest->lost_values)
+            problems_.push_back("backup " + id + " lacks " + manifest->lost_text());
+        return whole && broken == 0 && manifest->lost_values == 0;
     }
     const std::vector<std::string>& problems() const { return problems_; }
     // Whether a file of the backup directory is missing or damaged.

@@ -17,7 +17,7 @@ namespace asterias::engine::packs {
 // All keys from kOwnKeys on belong to the packs, and no caller sees them.
 inline constexpr std::string_view kOwnKeys = "\xff\xff";
 inline constexpr std::string_view kMarkKey = "\xff\xffm", kMigrationKey = "\xff\xffo";
-inline constexpr std::string_view kSpareKeys = "\xff\xffs";
+inline constexpr std::string_view kSpareKeys = "\xff\xffs", kDamagedKey = "\xff\xffu";
 Bytes spare_key(std::string_view key);
 
 // The pack in a pointer to a value that this engine lacks.

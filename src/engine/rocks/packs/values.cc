@@ -3,6 +3,8 @@
 
 #include "base/mutant.h"
 #include "engine/rocks/packs/values_internal.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
 
 namespace asterias::engine::packs {
 namespace {
@@ -119,6 +121,35 @@ Result<std::optional<Bytes>> Values::spare(const NamedRow& name, port::EngineSna
 
 // --- damage --------------------------------------------------------------------------------------
 
+Values::Values(Store& store) : store_(store) {
+    const auto now = store_.tables.engine.snapshot();
+    stored_damaged_ = now->get(kDamagedKey).value_or(std::nullopt).value_or(Bytes());
+    for (wire::Reader in(stored_damaged_); in.ok() && !in.at_end();) {
+        const NamedRow name{in.bytes(), in.bytes(), Form::Named};
+        if (in.ok() && present(name, *now).value_or(std::nullopt))
+            damaged_.note(name.key, name.value, "");
+    }
+}
+
+void Values::store_damaged() {
+    const std::lock_guard lock(storing_);
+    wire::Writer list;
+    with_damaged([&list](const port::DamagedValues& all) {
+        for (const NamedRow& name : all.within({{}, Bytes::literal(kOwnKeys)}, SIZE_MAX))
+            list.bytes(name.key).bytes(name.value);
+    });
+    Bytes names = list.take();
+    if (names == stored_damaged_) return;
+    port::EngineBatch row;
+    if (names.empty())
+        row.del(Bytes::literal(kDamagedKey));
+    else
+        row.put(Bytes::literal(kDamagedKey), names);
+    if (!store_.tables.engine.write(row)) return;
+    stored_damaged_ = std::move(names);
+    store_.tables.engine.request_flush();
+}
+
 void Values::with_damaged(const std::function<void(port::DamagedValues&)>& visit) {
     const std::lock_guard lock(mutex_);
     visit(damaged_);
@@ -201,6 +232,7 @@ void Values::examine() {
         const std::lock_guard again(mutex_);
         faults_.erase(pack);
     }
+    store_damaged();
 }
 
 Result<void> Values::examine(uint64_t pack) {

@@ -3,6 +3,7 @@
 //    that has the old pointer finds the new one by the name.
 // 2. A pack is not checked while a view has linked one of its values. Otherwise a value whose row
 //    is deleted before the install would be freed, although the install brings the row back.
+// 3. examine() stores the list of damaged values, so that a restart does not hide them.
 // Threading: any thread.
 #pragma once
 
@@ -14,7 +15,7 @@ namespace asterias::engine::packs {
 class Values final : public port::ValueStore {
 public:
     // `store` outlives this object.
-    explicit Values(Store& store) : store_(store) {}
+    explicit Values(Store& store);
 
     // As Store::value_of(), for a reader that may wait. Errors: Unavailable, those of the tables.
     Result<Bytes> value_of(std::string_view key, const Bytes& stored, ByteRange part);
@@ -45,11 +46,15 @@ private:
     // If the value's pack has left the directory, lists the value as damaged and returns true.
     bool note_unlinked(std::string_view key, const Bytes& stored);
     Result<void> examine(uint64_t pack);
+    void store_damaged();
     Result<void> store_anew(const std::vector<port::KeyValue>& values);
     std::string stream_for(const std::vector<port::KeyValue>& values) const;
 
     Store& store_;
     std::mutex appending_;  // appends at the same time would each begin a pack
+
+    std::mutex storing_;
+    Bytes stored_damaged_;  // guarded by storing_
 
     std::mutex mutex_;
     port::DamagedValues damaged_;

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "core/catalogue/units.h"
+#include "core/site/phase.h"
 #include "service/node/shard/status.h"
 
 namespace asterias::node {
@@ -41,13 +42,17 @@ port::Task<> LostValues::name(GroupId group, std::vector<Bytes> keys) {
 }
 
 std::vector<Finding> LostValues::findings() const {
+    constexpr std::string_view kAtStandby =
+        "Do not delete this data at the primary, which has its own copies. Remove this standby, and set it up again on empty directories.";
+    const bool is_standby = site::is_standby(site::phase_of(*access_.catalogue()));
     std::vector<Finding> found;
     for (const auto& [group, lost] : lost_)
         if (const Feature* feature = feature_of(group))
             found.emplace_back(FindingCode::ValuesLost, access_.self(), group,
                                keyspace_name(*access_.catalogue(), group),
                                "some data is damaged on all replicas" + lost.owners,
-                               "All other data is served. " + std::string(feature->after_loss));
+                               "All other data is served. " +
+                                   std::string(is_standby ? kAtStandby : feature->after_loss));
     found = admin::about_applications(std::move(found));
     if (repaired_ > 0 && access_.now() - repaired_at_ < std::chrono::hours(24))
         found.emplace_back(FindingCode::RepairFinished, access_.self(), GroupId(), "",

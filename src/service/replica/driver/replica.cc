@@ -23,7 +23,11 @@ Replica::Replica(const Parts& parts, KeyspaceId keyspace, raft::Config config, A
     : group_(std::make_unique<Group>(parts, keyspace, std::move(config), scope_,
                                      [this] { halted(); })),
       exchange_(std::make_unique<ValueExchange>(*group_)),
-      mender_(std::make_unique<ValueMender>(*group_, *exchange_)),
+      mender_(std::make_unique<ValueMender>(
+          *group_, *exchange_,
+          [this](const Bytes& key) {
+              return applier_->overlay().find(key).value_or(Known()).value;
+          })),
       applier_(std::make_unique<Applier>(
           *group_, std::move(applied),
           [this](int64_t at_ms) { evaluator_->removals().note_deadline(at_ms); })),

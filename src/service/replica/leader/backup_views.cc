@@ -34,11 +34,10 @@ public:
         TRY(read_keys(view, kv::script_key(keyspace_, "")));
         return full() ? wire::Writer().bytes(next_key_).bytes(next_element_).take() : Bytes();
     }
-    // A zero byte comes first for each lost value. No item begins with one, so an earlier version
-    // refuses the slice, and does not call its backup complete.
+    // The keys of the lost values come first, each behind a zero byte. No item begins with that, so
+    // an earlier version refuses the slice, and does not call its backup complete.
     Bytes take_items() {
-        if (left_out_ == 0) return items_.take();
-        return Bytes::copy(std::string(left_out_, '\0') + items_.take().str());
+        return left_out_.size() == 0 ? items_.take() : left_out_.raw(items_.view()).take();
     }
 
 private:
@@ -55,7 +54,7 @@ private:
 
     Result<> add(const port::KeyValue& record) {
         if (lost_.contains(record.key)) {
-            ++left_out_;
+            left_out_.u8(0).bytes(record.key.suffix(kv::kElementPrefixBytes));
             cost_ += record.value.size();
             return {};
         }
@@ -111,7 +110,8 @@ private:
     const StandIns& lost_;
     Bytes next_key_, next_element_;  // engine keys; the second is empty outside a collection
     wire::Writer items_{kBackupViewsSliceBytes + kBackupViewsStep.bytes};
-    size_t cost_ = 0, left_out_ = 0;
+    wire::Writer left_out_;
+    size_t cost_ = 0;
 };
 
 // A snapshot of the engine as the commands of the data types read it.

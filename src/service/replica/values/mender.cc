@@ -22,9 +22,10 @@ Error as_damage(Error error) {
     return error;
 }
 
-ValueMender::ValueMender(Group& group, ValueExchange& exchange)
+ValueMender::ValueMender(Group& group, ValueExchange& exchange, Cached cached)
     : group_(group),
       exchange_(exchange),
+      cached_(std::move(cached)),
       store_(group.parts.engine.values()),
       span_(store_ ? values_span(group.keyspace) : port::Span()),
       wants_search_(store_ && store_->was_incomplete()) {}
@@ -87,7 +88,13 @@ port::Task<> ValueMender::mend_one(port::NamedRow name, port::OneShot<Mending::K
 
 // A value that can be read again, or that was deleted, counts as fetched.
 port::Task<ValueExchange::Outcome> ValueMender::mend_all(port::NamedRows names, Duration patience) {
-    const auto read_again = [store = store_, names]() -> Result<port::NamedRows> {
+    // The leader's cache may have the last good copy. The store checks it against the name.
+    std::vector<port::KeyValue> cached;
+    for (const port::NamedRow& name : names)
+        if (Bytes value = lost_.contains(name.key) ? cached_(name.key) : Bytes(); !value.empty())
+            cached.push_back({name.key, std::move(value)});
+    const auto read_again = [store = store_, names, cached]() -> Result<port::NamedRows> {
+        if (!cached.empty()) std::ignore = store->mend(cached);
         port::NamedRows still;
         for (const port::NamedRow& name : names)
             if (TRY(store->read(name)).form == port::NamedRow::Form::Damaged) still.push_back(name);
@@ -155,6 +162,7 @@ port::Task<> ValueMender::run() {
         if (outcome.error) done = std::unexpected(*outcome.error);
         if (done && outcome.fetched > 0) backoff_.reset();
     }
+    if (done && !lacks_values()) done = co_await in_engine_thread<void>(group_.parts, examine);
     if (!done) group_.note_damage("the engine cannot read its keys", done.error());
     next_run_ = group_.now() + backoff_.next();
     is_running_ = false;

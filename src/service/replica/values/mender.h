@@ -32,7 +32,8 @@ struct Detours {
 
 class ValueMender {
 public:
-    ValueMender(Group& group, ValueExchange& exchange);
+    using Cached = std::function<Bytes(const Bytes& key)>;  // empty if the cache lacks the key
+    ValueMender(Group& group, ValueExchange& exchange, Cached cached);
 
     // Whether the replicas of this group exchange values by name.
     bool is_on() const;
@@ -60,6 +61,7 @@ private:
 
     Group& group_;
     ValueExchange& exchange_;
+    const Cached cached_;
     port::ValueStore* const store_;
     const port::Span span_;
     bool wants_search_, may_have_spares_ = true, is_running_ = false;
