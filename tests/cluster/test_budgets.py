@@ -63,11 +63,11 @@ def test_clients_that_do_not_read_make_only_new_clients_wait(node):
 @pytest.mark.cluster(nodes=1, mqtt=True, options=["--memory", "1GiB", *PATIENT])
 def test_unread_messages_stay_within_the_share_of_clients(node):
     with contextlib.ExitStack() as stack:
-        clients = (contextlib.closing(_mqtt.Client(node.mqtt)) for _ in range(61))
+        clients = (contextlib.closing(_mqtt.Client(node.mqtt)) for _ in range(41))
         publisher, *deaf = map(stack.enter_context, clients)
         for client in deaf:
-            client.subscribe("news")
-        for _ in range(12):
+            client.subscribe("news", 0)
+        for _ in range(30):
             publisher.publish("news", VALUE[:1_000_000])
             assert node.metric("asterias_net_client_bytes") < 128 * MIB
 
