@@ -35,7 +35,7 @@ void Merger::grow() {
     }
 }
 
-kv::Write Merger::add(kv::Write write, std::vector<kv::Write>& writes) {
+kv::Write Merger::add(kv::Write&& write, std::vector<kv::Write>& writes) {
     const kv::Write& added = writes.emplace_back(std::move(write));
     if (!added.until.empty()) kept_ = writes.size();
     if (!added.until.empty() || !may_be_merged(added)) return {};

@@ -23,7 +23,7 @@ class Merger {
 public:
     // Appends the write, and returns the earlier one that it replaces, or one without a key. That
     // leaves a hole. Requires: `writes` has only been appended to since the first call.
-    kv::Write add(kv::Write write, std::vector<kv::Write>& writes);
+    kv::Write add(kv::Write&& write, std::vector<kv::Write>& writes);
     // Closes the holes. It is the last call.
     void finish(std::vector<kv::Write>& writes) const;
 

@@ -11,7 +11,7 @@ Writes merged(const Writes& all) {
     Merger merger;
     Writes writes;
     for (const kv::Write& write : all)
-        merger.add(write, writes);
+        merger.add(kv::Write(write), writes);
     merger.finish(writes);
     return writes;
 }

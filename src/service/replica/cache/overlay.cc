@@ -110,7 +110,7 @@ const Bytes& RecordTable::put(std::string_view key, std::string_view value, LogI
     Slot& slot = segment.place_of(key, hash);
     if (slot.text.size() == key.size() + value.size() && slot.text.unique()) {
         // No reader has a slice of the old value.
-        std::ranges::copy(value, const_cast<char*>(slot.text.view().data()) + key.size());
+        value.copy(const_cast<char*>(slot.text.view().data()) + key.size(), value.size());
         slot.index = index;
         slot.used = true;
         return slot.text;
@@ -154,6 +154,41 @@ bool RecordTable::dismantle(size_t& steps) {
             slots.pop_back();
         }
     return true;
+}
+
+void WrittenKeys::add(const kv::Write& write, LogIndex index) {
+    constexpr size_t kBufferBytesLeast = 120, kBufferBytesMost = 8000;
+    const Lengths lengths{static_cast<uint32_t>(write.key.size()),
+                          static_cast<uint32_t>(write.until.size())};
+    const size_t bytes = sizeof lengths + lengths.key + lengths.until;
+    const size_t room = size_ > 0 && last_index() == index ? entries_.back().keys.capacity() : 0;
+    if (room == 0 || entries_.back().keys.size() + bytes > room)
+        entries_.push_back(
+            {index, 0, BytesBuilder(std::clamp(4 * room, kBufferBytesLeast, kBufferBytesMost))});
+    Entry& entry = entries_.back();
+    uint8_t* const at = entry.keys.extend(bytes);
+    std::memcpy(at, &lengths, sizeof lengths);
+    std::memcpy(at + sizeof lengths, write.key.data(), lengths.key);
+    std::copy_n(write.until.data(), lengths.until, at + sizeof lengths + lengths.key);
+    ++entry.size;
+    ++size_;
+}
+
+void WrittenKeys::drop_through(LogIndex index) {
+    for (; !entries_.empty() && entries_.front().index <= index; entries_.pop_front())
+        size_ -= entries_.front().size;
+}
+
+template <typename Visit>
+void WrittenKeys::visit(Visit visit) const {
+    for (const Entry& entry : entries_)
+        for (std::string_view left = entry.keys.view(); !left.empty();) {
+            Lengths lengths{};
+            std::memcpy(&lengths, left.data(), sizeof lengths);
+            left.remove_prefix(sizeof lengths);
+            visit(Key{left.substr(0, lengths.key), left.substr(lengths.key, lengths.until)});
+            left.remove_prefix(lengths.key + lengths.until);
+        }
 }
 
 // --- the memory of a shard -----------------------------------------------------------------------
@@ -245,7 +280,7 @@ void Overlay::clear() {
     if (Pages pages = std::exchange(elements_, {}); !pages.empty())
         memory_.discarded_pages_.push_back(std::move(pages));
     accounted_ = 0;
-    unwritten_.clear();
+    unwritten_ = {};
     flushed_.clear();
     ++generation_;
 }
@@ -309,7 +344,7 @@ void Overlay::put(std::span<const kv::Write> writes, LogIndex index) {
                 at_edge |= elements_.put({first, write}, index);
         }
         for (const kv::Write& done : std::span(first, write))
-            unwritten_.push_back({index, done.key, {}});
+            unwritten_.add(done, index);
     }
     if (!at_edge) return;
     // Queues and leaderboards grow at their ends. Each new element there would leave a gap, which
@@ -326,7 +361,7 @@ void Overlay::remove_range(const kv::Write& write, LogIndex index) {
         if (from.size() <= kv::kDataPrefixBytes && !is_script(from.view()))
             return elements_.forget(from, to, kStepsMost);
         elements_.put_nothing(from, to, index);
-        unwritten_.push_back({index, from, to});
+        unwritten_.add(write, index);
         return;
     }
     if (MUTANT(replica_flush_not_hidden)) return;
@@ -373,8 +408,7 @@ void Overlay::cover(const port::EngineBatch& batch, LogIndex through) {
 void Overlay::written(LogIndex through) {
     written_ = std::max(written_, through);
     std::erase_if(flushed_, [through](const Change& f) { return f.index <= through; });
-    while (!unwritten_.empty() && unwritten_.front().index <= through)
-        unwritten_.pop_front();
+    unwritten_.drop_through(through);
     trim();
 }
 
@@ -391,11 +425,11 @@ Overlay::Frozen Overlay::freeze_cached(const std::vector<Bytes>& prefixes, bool 
     return frozen;
 }
 
-void Overlay::copy_elements(const Change& change, Pages& to_pages) const {
+void Overlay::copy_elements(WrittenKeys::Key change, Pages& to_pages) const {
     if (!change.until.empty())
-        elements_.copy(change.key.view(), change.until.view(), SIZE_MAX, to_pages);
-    else if (!to_pages.find(change.key.view()))
-        elements_.copy(change.key.view(), kv::next_key(change.key).view(), 1, to_pages);
+        elements_.copy(change.key, change.until, SIZE_MAX, to_pages);
+    else if (!to_pages.find(change.key))
+        elements_.copy(change.key, std::string(change.key) + '\0', 1, to_pages);
 }
 
 Overlay::Frozen Overlay::freeze(const std::vector<Bytes>& prefixes, bool cached) {
@@ -404,28 +438,31 @@ Overlay::Frozen Overlay::freeze(const std::vector<Bytes>& prefixes, bool cached)
     std::ranges::transform(prefixes, std::back_inserter(sorted), &Bytes::view);
     std::ranges::sort(sorted);
     if (sorted.empty()) return frozen;
-    for (const Change& change : unwritten_) {
-        const std::string_view key = change.key.view();
+    unwritten_.visit([&](WrittenKeys::Key change) {
+        const std::string_view key = change.key;
         const bool is_of_many = key.size() < kv::kElementPrefixBytes && kv::is_element(key);
         if (is_of_many ||
             std::ranges::binary_search(sorted, key.substr(0, kv::kElementPrefixBytes)))
             copy_elements(change, frozen.pages);
-    }
+    });
     return frozen;
 }
 
 Overlay::Frozen Overlay::freeze_all(const std::vector<Bytes>& prefixes, bool cached) {
     Frozen frozen = freeze_cached(prefixes, cached);
-    for (const Change& change : unwritten_)
-        if (!is_record(change.key.view())) copy_elements(change, frozen.pages);
+    unwritten_.visit([&](WrittenKeys::Key change) {
+        if (!is_record(change.key)) copy_elements(change, frozen.pages);
+    });
     for (const Change& flush : flushed_)
         frozen.pages.put_nothing(flush.key, flush.until, flush.index);
-    for (const Change& change : unwritten_) {
-        const auto known = is_record(change.key.view()) ? find(change.key) : std::nullopt;
-        if (!known) continue;
-        const kv::Write write{change.key, known->value};
-        frozen.pages.put({&write, 1}, std::max(known->index, unwritten_.back().index));
-    }
+    unwritten_.visit([&](WrittenKeys::Key change) {
+        if (!is_record(change.key)) return;
+        Bytes key = Bytes::copy(change.key);
+        const auto known = find(key);
+        if (!known) return;
+        const kv::Write write{std::move(key), known->value};
+        frozen.pages.put({&write, 1}, std::max(known->index, unwritten_.last_index()));
+    });
     return frozen;
 }
 

@@ -60,6 +60,34 @@ private:
     size_t hand_segment_ = 0, hand_slot_ = 0;
 };
 
+// The keys and ranges that entries have written, in their order. The keys of an entry are copied
+// into a few buffers, so that they do not keep thousands of small allocations alive.
+class WrittenKeys {
+public:
+    struct Key {
+        std::string_view key, until;  // as in kv::Write
+    };
+    void add(const kv::Write& write, LogIndex index);
+    void drop_through(LogIndex index);
+    template <typename Visit>
+    void visit(Visit visit) const;
+    size_t size() const { return size_; }
+    // Requires: size() > 0.
+    LogIndex last_index() const { return entries_.back().index; }
+
+private:
+    struct Lengths {
+        uint32_t key, until;
+    };
+    struct Entry {
+        LogIndex index;
+        size_t size = 0;
+        BytesBuilder keys = BytesBuilder();  // each as its Lengths, followed by the two texts
+    };
+    std::deque<Entry> entries_;
+    size_t size_ = 0;
+};
+
 class Overlay;
 
 // It outlives its overlays.
@@ -159,7 +187,7 @@ private:
     void remove_range(const kv::Write& write, LogIndex index);
     void forget_collection(const Bytes& garbage_key);
     Frozen freeze_cached(const std::vector<Bytes>& prefixes, bool cached) const;
-    void copy_elements(const Change& change, Pages& to_pages) const;
+    void copy_elements(WrittenKeys::Key change, Pages& to_pages) const;
     bool evict(size_t& steps);
     void account();
 
@@ -168,7 +196,7 @@ private:
     // By space and database, so that a flush discards whole tables.
     std::map<uint32_t, Table> tables_;
     Pages elements_;
-    std::deque<Change> unwritten_;
+    WrittenKeys unwritten_;
     // What no table has is absent in these ranges. Of those that meet, the newest is last.
     std::vector<Change> flushed_;
     LogIndex written_;

@@ -39,18 +39,23 @@ void Page::Draft::add(const Page& page, size_t from, size_t to) {
     if (from == to) return;
     if (page.has_large()) return add(page.key(0), page.large_);
     const std::span<const Slot> slots(page.slots() + from, to - from);
-    size_t at = text.size(), part = ends.size(), bytes = 0;
-    for (const Slot& slot : slots)
-        bytes += slot.key_bytes + slot.value_bytes;
-    text.resize(at + bytes);
+    size_t at = text.size(), part = ends.size();
     ends.resize(part + 2 * slots.size());
+    // Pairs that follow each other in the page's text are copied together.
+    const char* const source = page.text_.view().data();
+    size_t begin = slots.front().at, end = begin;
     for (const Slot& slot : slots) {
-        std::memcpy(&text[at], page.text_.data() + slot.at, slot.key_bytes + slot.value_bytes);
+        if (slot.at != end) {
+            text.append(source + begin, end - begin);
+            begin = end = slot.at;
+        }
+        end += slot.key_bytes + slot.value_bytes;
         at += slot.key_bytes;
         ends[part++] = static_cast<uint32_t>(at);
         at += slot.value_bytes;
         ends[part++] = static_cast<uint32_t>(at);
     }
+    text.append(source + begin, end - begin);
 }
 
 void Page::Draft::clear() {
@@ -152,9 +157,23 @@ bool Page::change(std::string_view key, std::string_view value) {
 
 // --- reading -------------------------------------------------------------------------------------
 
+// The nodes of counts are few and busy, so they get places by their numbers.
+std::optional<Pages::Map::iterator>& Pages::Recent::of(std::string_view key) {
+    const auto is_in = [key](kv::Space space) { return key.starts_with(static_cast<char>(space)); };
+    if (!is_in(kv::Space::Counts) || key.size() <= kv::kElementPrefixBytes)
+        return pages[is_in(kv::Space::Order)];
+    return pages[2 + static_cast<uint8_t>(key[kv::kElementPrefixBytes]) % (pages.size() - 2)];
+}
+
 Pages::Map::iterator Pages::page_of(std::string_view key) {
-    auto it = pages_.upper_bound(Sought(key));
-    return it != pages_.begin() && key < (--it)->second.to.view() ? it : pages_.end();
+    const Sought sought(key);
+    auto& recent = recent_.of(key);
+    if (recent && !Less()(sought, (*recent)->first) && key < (*recent)->second.to.view())
+        return *recent;
+    auto it = pages_.upper_bound(sought);
+    if (it == pages_.begin() || key >= (--it)->second.to.view()) return pages_.end();
+    recent = it;
+    return it;
 }
 
 Pages::Map::iterator Pages::at_or_behind(std::string_view key) {
@@ -238,6 +257,7 @@ Pages::Map::iterator Pages::insert(Map::iterator before, Bytes from, Range range
 
 Pages::Map::iterator Pages::erase(Map::iterator page) {
     bytes_ -= bytes_of(*page);
+    recent_.pages = {};
     return pages_.erase(page);
 }
 
@@ -338,8 +358,9 @@ bool Pages::put(std::span<const kv::Write> writes, LogIndex index) {
             ++count;
         std::span<const kv::Write> left = writes.first(count);
         writes = writes.subspan(count);
-        at_edge |= first == it->first.key ||
-                   left.back().key.view() == range.to.view().substr(0, range.to.size() - 1);
+        if (first[0] != static_cast<uint8_t>(kv::Space::Counts))
+            at_edge |= first == it->first.key ||
+                       left.back().key.view() == range.to.view().substr(0, range.to.size() - 1);
         const size_t size_before = range.page.size();
         while (!left.empty() && range.page.change(left[0].key.view(), left[0].record.view()))
             left = left.subspan(1);

@@ -8,6 +8,7 @@
 // Threading: one owner at a time.
 #pragma once
 
+#include <array>
 #include <map>
 #include <optional>
 #include <span>
@@ -119,7 +120,8 @@ public:
     bool read(Reading& reading);
 
     // Requires: the keys ascend, and no write is of a range. True if a key is the first or last
-    // that its page covers, so that a gap may lie next to it.
+    // that its page covers, so that a gap may lie next to it. That does not matter for counts,
+    // which are seldom read as a range.
     bool put(std::span<const kv::Write> writes, LogIndex index);
     void put_nothing(const Bytes& from, const Bytes& to, LogIndex index);
     // `pairs` ascend and are all that the engine has in that range. Only the gaps take them.
@@ -167,6 +169,20 @@ private:
         bool used = true;
     };
     using Map = std::map<Beginning, Range, Less>;
+    // Pages that were found lately. A command writes where it has read, and the next one often
+    // continues there. A copy or a move of the map takes none along.
+    struct Recent {
+        Recent() = default;
+        Recent(const Recent&) {}
+        Recent(Recent&& other) noexcept { other.pages = {}; }
+        Recent& operator=(Recent) noexcept {
+            pages = {};
+            return *this;
+        }
+        std::optional<Map::iterator>& of(std::string_view key);
+
+        std::array<std::optional<Map::iterator>, 34> pages;
+    };
 
     static size_t bytes_of(const Map::value_type& entry);
     // The page that has the key, or else the end of the map.
@@ -188,6 +204,7 @@ private:
     Map::iterator split_at(const Bytes& key);
 
     Map pages_;
+    Recent recent_;
     Page::Draft draft_;
     size_t bytes_ = 0;
     Bytes hand_;

@@ -295,7 +295,11 @@ Round Evaluator::begin_round() {
     leases_.follow_catalogue();
     round.reads.reserve(std::min(last_reads_, queue_.size()));
     round.writes.reserve(std::min(last_writes_, queue_.size()));
-    round.effects.writes.reserve(round.writes.capacity());
+    // Rounds differ in their length more than in the kind of their commands.
+    constexpr size_t kReservedMost = 8192;
+    const size_t commands = std::max<size_t>(last_reads_ + last_writes_, 1);
+    const size_t expected = last_effects_ * queue_.size() / commands;
+    round.effects.writes.reserve(std::min(expected + expected / 8, kReservedMost));
     return round;
 }
 
@@ -459,6 +463,7 @@ void Evaluator::log_removals(Round& round) {
 void Evaluator::conclude(Round& round) {
     last_reads_ = round.reads.size();
     last_writes_ = round.writes.size();
+    last_effects_ = round.effects.writes.size();
     if (group_.mode == dial::Mode::Async)
         for (PendingRead& read : std::exchange(round.reads, {})) {
             if (!read.needs_quorum) round.read_bytes -= read.reply.content_bytes();

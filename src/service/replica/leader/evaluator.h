@@ -121,7 +121,8 @@ private:
     bool waits_for_window_ = false;  // in this run
     size_t full_at_ = 0;             // if not 0, the head waits until fewer bytes are proposed
     size_t last_reads_ = 0, last_writes_ = 0;  // of the last round; the next one reserves as many
-    HybridTime last_label_;                    // of this leadership
+    size_t last_effects_ = 0;
+    HybridTime last_label_;     // of this leadership
     uint64_t noticed_era_ = 0;  // this leadership has ordered the earlier marks to be deleted
     // Evaluations on other threads have taken the revisions before this one, which no entry shows.
     kv::Revision next_revision_;
