@@ -155,10 +155,10 @@ bool Members::put(const Bytes& name, Bytes value) {
     if (collection_.is_spread()) {
         CHECK(!leftovers_, "a sorted set knows whether a member is new");
         Bytes key = key_of(name.view());
-        const bool is_new = !collection_.elements().get(key);
-        collection_.elements().put(std::move(key), std::move(value));
-        size_ += is_new;
-        return is_new;
+        const auto old = collection_.elements().get(key);
+        if (old != value) collection_.elements().put(std::move(key), std::move(value));
+        size_ += !old;
+        return !old;
     }
     const auto old = find(name.view());
     if (!old) {

@@ -117,14 +117,19 @@ std::optional<Field> Hash::unindex(const Bytes& name) {
     return old;
 }
 
+// Redis counts an equal value as a change, too. So the key gets a new version in any case.
 bool Hash::put(const Field& field) {
     changed_ = true;
     has_deadlines_ = has_deadlines_ || field.deadline_ms;
     if (!was_spread_ || !has_deadlines_) return members_.put(field.name, stored(field));
     if (wire::Reader nothing{Bytes()}; !ranks_) ranks_.emplace(collection_, Space::Order, nothing);
-    const auto old = unindex(field.name);
-    if (field.deadline_ms)
-        ranks_->insert(position_of(field.deadline_ms, field.name).view(), kPresent);
+    std::optional<Field> old;
+    if (const auto value = members_.get(field.name.view())) old = field_of(field.name, *value);
+    if (const int64_t old_ms = old ? old->deadline_ms : 0; old_ms != field.deadline_ms) {
+        if (old_ms) ranks_->erase(position_of(old_ms, field.name).view());
+        if (field.deadline_ms)
+            ranks_->insert(position_of(field.deadline_ms, field.name).view(), kPresent);
+    }
     members_.put(field.name, stored(field));
     return !old || is_absent(*old);
 }

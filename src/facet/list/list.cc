@@ -302,6 +302,7 @@ void List::set(uint64_t place, const Bytes& value) {
         return;
     }
     const Pair old = ranks_->at(place, 1).front();
+    if (holds(old, value)) return;
     forget_long(old);
     ranks_->replace(old.key.view(), stored(old.key, value));
 }
