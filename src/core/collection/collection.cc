@@ -27,13 +27,14 @@ Collection Collection::replacing(Run& run, size_t key, Type type, Deadline deadl
 }
 
 Bytes Collection::key(Space space, std::string_view own, std::string_view more) const {
-    BytesBuilder out(kElementPrefixBytes + own.size() + more.size());
-    uint8_t* const place = out.extend(kDataPrefixBytes);
-    std::memcpy(place, run_.keys[key_].data(), kDataPrefixBytes);
-    place[0] = static_cast<uint8_t>(space);
-    out.append(id_.view());
-    out.append(own);
-    out.append(more);
+    const size_t bytes = kDataPrefixBytes + id_.size() + own.size() + more.size();
+    BytesBuilder out(bytes);
+    char* at = reinterpret_cast<char*>(out.extend(bytes));
+    std::memcpy(at, run_.keys[key_].data(), kDataPrefixBytes);
+    at[0] = static_cast<char>(space);
+    at = std::copy_n(id_.view().data(), id_.size(), at + kDataPrefixBytes);
+    at = std::copy_n(own.data(), own.size(), at);
+    std::copy_n(more.data(), more.size(), at);
     return out.take();
 }
 

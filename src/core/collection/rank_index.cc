@@ -1,5 +1,7 @@
 #include "core/collection/rank_index.h"
 
+#include <bit>
+
 #include "base/check.h"
 
 namespace asterias::kv {
@@ -18,16 +20,86 @@ bool is_less(std::string_view a, std::string_view b) {
     return a.size() < b.size();
 }
 
+uint64_t word_at(const void* bytes) {
+    uint64_t word = 0;
+    std::memcpy(&word, bytes, sizeof word);
+    return std::byteswap(word);
+}
+
+// What a descent looks for. reaches() says whether that lies at or behind the child which begins
+// with this key and place. surely_reaches() sees only eight bytes of the node from the beginning of
+// the child's key on, which may go beyond that key, and may answer false if it cannot tell.
+struct SoughtKey {
+    explicit SoughtKey(std::string_view text) : key(text) {
+        std::array<char, sizeof head> padded{};
+        key.copy(padded.data(), padded.size());
+        head = word_at(padded.data());
+    }
+    bool reaches(std::string_view first, uint64_t) const { return !is_less(key, first); }
+    bool surely_reaches(uint64_t word, uint64_t) const { return word < head; }
+
+    std::string_view key;
+    uint64_t head;
+};
+struct SoughtPlace {
+    bool reaches(std::string_view, uint64_t first) const { return place >= first; }
+    bool surely_reaches(uint64_t, uint64_t first) const { return place >= first; }
+
+    uint64_t place;
+};
+
+constexpr size_t kShortVarintBytes = 3;
+
+// False if the number is longer.
+bool take_short_varint(const uint8_t*& at, uint64_t& number) {
+    number = 0;
+#pragma unroll
+    for (size_t i = 0; i < kShortVarintBytes; ++i) {
+        const uint64_t byte = *at++;
+        number += byte << 7 * i;
+        if (byte < 0x80) return true;
+        number -= uint64_t{0x80} << 7 * i;
+    }
+    return false;
+}
+
+struct ChildPlace {
+    size_t number, offset;  // in its node
+    uint64_t before;        // elements of the whole order
+};
+
+// Returns a child that is not behind the sought one. It checks the bounds once for each child, so
+// it stops before the last bytes of the node, and at a long number or key.
+template <typename Sought>
+ChildPlace skip_children(const Bytes& node, uint64_t before, const Sought& sought) {
+    constexpr size_t kReadMost = 2 * kShortVarintBytes + 1 + sizeof(uint64_t);
+    ChildPlace reached{0, 0, before};
+    for (ChildPlace next = reached; next.offset + kReadMost <= node.size();) {
+        const uint8_t* at = node.data() + next.offset;
+        uint64_t elements = 0, child = 0;
+        if (!take_short_varint(at, elements) || !take_short_varint(at, child)) break;
+        const size_t key_bytes = *at++;
+        if (key_bytes >= 0x80) break;
+        if (!sought.surely_reaches(word_at(at), next.before) && next.number > 0) break;
+        reached = next;
+        next = {next.number + 1, static_cast<size_t>(at - node.data()) + key_bytes,
+                next.before + elements};
+    }
+    return reached;
+}
+
 constexpr uint64_t kStretchMost = 48;  // elements
 constexpr int64_t kUnsettledMost = 32;
 constexpr uint64_t kStretchWork = 4096;  // of a change of the counts, as View::expect() counts
 constexpr size_t kAll = SIZE_MAX / 2;
 constexpr size_t kBoundMost = 40;  // bytes of low_ and high_ that are stored
 
-std::string behind(std::string_view subkey) {
-    std::string next(subkey);
-    next.push_back('\0');
-    return next;
+void set_behind(std::string& bound, std::string_view subkey) {
+    bound.assign(subkey).push_back('\0');
+}
+
+bool is_just_behind(std::string_view bound, std::string_view subkey) {
+    return bound.size() == subkey.size() + 1 && bound.back() == '\0' && bound.starts_with(subkey);
 }
 
 }  // namespace
@@ -41,9 +113,8 @@ inline Counts::Child Counts::take_child(std::string_view& record) {
     return {elements, node, take_text(record)};
 }
 
-// `is_behind(key, place)`: what is looked for lies at or behind the child that begins there.
-template <typename IsBehind>
-Counts::Stretch Counts::descend(IsBehind is_behind) {
+template <typename Sought>
+Counts::Stretch Counts::descend(Sought sought) {
     CHECK(shape.levels <= kLevelsMost, "a tree is as high as its elements need");
     path_.resize(shape.levels);
     std::string_view from, to;
@@ -54,12 +125,14 @@ Counts::Stretch Counts::descend(IsBehind is_behind) {
         step.node = child.node;
         step.record = records_.get(step.key).value_or(Bytes());
         CHECK(!step.record.empty(), "a node that its parent names is stored");
-        std::string_view left = step.record.view();
-        size_t taken = 0, taken_at = 0;
+        const ChildPlace start = skip_children(step.record, before, sought);
+        std::string_view left = step.record.view().substr(start.offset);
+        size_t taken = start.number, taken_at = start.offset;
+        before = start.before;
         for (child = take_child(left); !left.empty(); ++taken) {
             const size_t next_at = step.record.size() - left.size();
             const Child next = take_child(left);
-            if (!is_behind(next.first, before + child.elements)) {
+            if (!sought.reaches(next.first, before + child.elements)) {
                 to = next.first;
                 break;
             }
@@ -75,13 +148,9 @@ Counts::Stretch Counts::descend(IsBehind is_behind) {
     return {std::string(from), std::string(to), before, child.elements};
 }
 
-Counts::Stretch Counts::find(std::string_view key) {
-    return descend([key](std::string_view first, uint64_t) { return !is_less(key, first); });
-}
+Counts::Stretch Counts::find(std::string_view key) { return descend(SoughtKey(key)); }
 
-Counts::Stretch Counts::find(uint64_t place) {
-    return descend([place](std::string_view, uint64_t first) { return place >= first; });
-}
+Counts::Stretch Counts::find(uint64_t place) { return descend(SoughtPlace{place}); }
 
 // Writes the children into that node, and into new ones if they are too many. Returns the nodes.
 std::vector<Counts::Child> Counts::store(std::span<const Child> children, uint64_t node) {
@@ -116,9 +185,13 @@ void Counts::recount(size_t levels, uint64_t elements) {
         std::string_view rest = step.record.view().substr(step.taken_at);
         take_varint(rest);
         const Varint number(step.elements + change);
-        wire::Writer out(step.taken_at + number.view().size() + rest.size());
-        out.raw(step.record.view().substr(0, step.taken_at)).raw(number.view());
-        records_.put(step.key, out.raw(rest).take());
+        const size_t bytes = step.taken_at + number.view().size() + rest.size();
+        BytesBuilder out(bytes);
+        char* at = reinterpret_cast<char*>(out.extend(bytes));
+        at = std::copy_n(step.record.view().data(), step.taken_at, at);
+        at = std::copy_n(number.view().data(), number.view().size(), at);
+        std::copy_n(rest.data(), rest.size(), at);
+        records_.put(step.key, out.take());
     }
 }
 
@@ -154,13 +227,15 @@ RankIndex::RankIndex(Collection& collection, Space space, wire::Reader& in)
     CHECK(size_ <= kElementsMost, "the elements fit on a disk");
     counts_.shape.levels = in.u8();
     counts_.shape.last_node = in.varint();
-    low_ = in.text();
-    high_ = in.text();
+    low_ = std::string(in.text());
+    high_ = std::string(in.text());
     // A state that ends here has no tree. If it needs one, the next change builds it.
     if (in.at_end()) counts_.shape.levels = 0;
     if (counts_.shape.levels == 0) return;
-    for (End* end : {&first_, &last_})
-        *end = {std::string(in.text()), static_cast<int8_t>(in.u8())};
+    for (End* end : {&first_, &last_}) {
+        end->bound.append(in.text());
+        end->change = static_cast<int8_t>(in.u8());
+    }
 }
 
 std::optional<RankIndex::Bounds> RankIndex::bounds_in(Space space, wire::Reader in) {
@@ -241,12 +316,12 @@ void RankIndex::divide(const std::vector<Pair>& elements) {
 
 void RankIndex::insert(std::string_view subkey, Bytes value) {
     End* end = end_at(subkey);
-    const Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(subkey);
+    Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(subkey);
     if (size_ == 0 || subkey < low_) low_ = subkey;
-    if (size_ == 0 || subkey >= high_) high_ = behind(subkey);
+    if (size_ == 0 || subkey >= high_) set_behind(high_, subkey);
     replace(subkey, std::move(value));
     ++size_;
-    end ? void(++end->change) : recount(stretch, 1);
+    end ? void(++end->change) : recount(std::move(stretch), 1);
 }
 
 void RankIndex::replace(std::string_view subkey, Bytes value) {
@@ -259,17 +334,20 @@ void RankIndex::fill(const std::vector<Pair>& elements) {
         replace(element.key.view(), element.value);
     size_ = elements.size();
     low_ = elements.front().key.str();
-    high_ = behind(elements.back().key.view());
+    set_behind(high_, elements.back().key.view());
     divide(elements);
 }
 
-void RankIndex::erase(std::string_view subkey) { erase({Pair{Bytes::copy(subkey), {}}}); }
+void RankIndex::erase(std::string_view subkey) {
+    const Pair element{Bytes::copy(subkey), {}};
+    erase(std::span(&element, 1));
+}
 
-void RankIndex::erase(const std::vector<Pair>& neighbours) {
+void RankIndex::erase(std::span<const Pair> neighbours) {
     for (auto it = neighbours.begin(); it != neighbours.end();) {
         const auto first = it;
         End* end = end_at(it->key.view());
-        const Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(it->key.view());
+        Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(it->key.view());
         do {
             collection_.elements().remove(key_of(it->key.view()));
             CHECK(size_ > 0, "an element that is erased was counted");
@@ -278,7 +356,7 @@ void RankIndex::erase(const std::vector<Pair>& neighbours) {
                  (stretch.to.empty() || it->key.view() < stretch.to));
         low_is_loose_ |= end ? end == &first_ : stretch.from.empty();
         high_is_loose_ |= end ? end == &last_ : stretch.to.empty();
-        end ? void(--end->change) : recount(stretch, first - it);
+        end ? void(--end->change) : recount(std::move(stretch), first - it);
     }
     if (!neighbours.empty()) narrow(neighbours.front().key.view(), neighbours.back().key.view());
 }
@@ -311,8 +389,8 @@ uint64_t RankIndex::cut(std::string_view from, std::string_view to) {
 }
 
 void RankIndex::narrow(std::string_view first, std::string_view last) {
-    if (first == low_) low_ = behind(last);
-    if (high_ == behind(last)) high_ = first;
+    if (first == low_) set_behind(low_, last);
+    if (is_just_behind(high_, last)) high_ = first;
 }
 
 void RankIndex::tighten() {
@@ -351,7 +429,7 @@ std::vector<Pair> RankIndex::range(std::string_view from, std::string_view to, s
         pair.key.remove_prefix(kElementPrefixBytes);
     const bool up = direction == Direction::Up;
     if (!found.empty() && up && from_low) low_ = found.front().key.view();
-    if (!found.empty() && !up && to_high) high_ = behind(found.front().key.view());
+    if (!found.empty() && !up && to_high) set_behind(high_, found.front().key.view());
     return found;
 }
 

@@ -61,8 +61,8 @@ private:
         uint64_t elements = 0;  // of that child
     };
     static Child take_child(std::string_view& record);
-    template <typename IsBehind>
-    Stretch descend(IsBehind is_behind);
+    template <typename Sought>
+    Stretch descend(Sought sought);
     void recount(size_t levels, uint64_t elements);
     std::vector<Child> store(std::span<const Child> children, uint64_t node);
     Bytes key_of(uint64_t node) const;
@@ -98,7 +98,7 @@ public:
     // Requires: the index has `subkey`.
     void erase(std::string_view subkey);
     // Requires: the index has these elements, they ascend, and no others lie between them.
-    void erase(const std::vector<Pair>& neighbours);
+    void erase(std::span<const Pair> neighbours);
 
     // Erases those with from <= subkey < to, where an empty `to` stands for the end, and reads
     // only a few of them. Returns their number. Requires: Collection::can_cut().

@@ -119,6 +119,17 @@ TEST(RankIndex, FindsPlacesLikeASortedMap) {
         run(seed, 4'000, [](Prng& prng) { return std::to_string(prng.next()); });
 }
 
+// The search in a node compares eight bytes at once, also beyond the end of a short key.
+TEST(RankIndex, FindsKeysThatAreShortOrBeginAlike) {
+    for (const size_t common : {0u, 5u, 8u, 124u})
+        run(common, 4'000, [common](Prng& prng) {
+            std::string key(common, 'k');
+            for (uint64_t n = prng.between(1, 10); n > 0; --n)
+                key += "\x00\x01\x20\xFE"[prng.below(4)];
+            return key;
+        });
+}
+
 TEST(RankIndex, GrowsAtItsEnds) {
     uint64_t left = uint64_t{1} << 40, right = left;
     run(7, 26'000, [&](Prng& prng) { return std::to_string(prng.chance(0.5) ? --left : ++right); });

@@ -35,8 +35,8 @@ bool Run::has_other_type(Type type) const {
 void Run::put(Bytes key, Record record, std::initializer_list<std::string_view> more) {
     record.commit_time = context.commit_time;
     record.version = context.revision;
-    // With room for the few elements or the deadline that most commands add.
-    if (writes.empty()) writes.reserve(std::max<size_t>(c.keys.size(), 4));
+    // With room for the elements, and for the deadline that a leader may add.
+    if (writes.empty()) writes.reserve(c.keys.size() + elements.size() + 1);
     writes.emplace_back(std::move(key), encode(record, more));
 }
 

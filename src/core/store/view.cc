@@ -104,7 +104,7 @@ void Layer::move_to(std::vector<Write>& writes) {
         writes.push_back({from, {}, std::move(to)});
     removed_.clear();
     for (auto& [key, value] : changes_)
-        writes.push_back({key, std::move(value)});
+        writes.emplace_back(key, std::move(value));
     changes_.clear();
 }
 

@@ -188,7 +188,8 @@ void SortedSet::store() {
         ranks_->fill(positions_of(sorted()));
     }
     if (is_loose_) ranks_->tighten();
-    wire::Writer rest;
+    constexpr size_t kRestBytesUsual = 128;
+    wire::Writer rest(kRestBytesUsual);
     ranks_->write(rest);
     members_.store(rest.view());
 }
