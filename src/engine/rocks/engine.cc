@@ -342,7 +342,6 @@ Result<EngineSeq> RocksEngine::write(const EngineBatch& batch) {
     if (rows.Count() == 0) return written();
     EmptiedSpans& emptied = reclaimer_.emptied();
     const uint64_t emptying = rows.HasDeleteRange() ? emptied.begin(batch) : 0;
-    const PlainInserts inserts(rows.HasDeleteRange());
     const Status status = db_->Write(volatile_write_, &rows);
     if (!status.ok() && emptying) emptied.refused(emptying);
     if (status.IsIncomplete()) return fail(Errc::NoSpace, "engine: stalled");

@@ -38,7 +38,6 @@ TEST(RocksInstall, a_compaction_above_the_last_level_takes_a_range_tombstone_of_
         StagedFiles files(options, "/db/1", {1024, 0}, {{b("x/"), b("x0")}});
         ASSERT_TRUE(db->IngestExternalFile(files.finish({}).value(), {}).ok());
         if (!is_alone) {
-            const PlainInserts inserts(true);
             ASSERT_TRUE(db->Put({}, "x/a", "1").ok());
             ASSERT_TRUE(db->DeleteRange({}, db->DefaultColumnFamily(), "x/b", "z").ok());
         }

@@ -5,7 +5,6 @@
 
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/flush_block_policy.h>
-#include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
 
 #include "engine/rocks/rocks_internal.h"
@@ -73,20 +72,6 @@ public:
     }
 };
 
-// The rows of a batch are in order, so the search for the place of each in a memtable begins at
-// that of the one before it with the same first byte. RocksDB 7.8 takes a place among the rows for
-// one among the range deletions, too: a batch that has any goes without (PlainInserts).
-thread_local bool plain_inserts = false;
-
-class SpaceOfKey final : public rocksdb::SliceTransform {
-public:
-    const char* Name() const override { return "rocksdb.FixedPrefix.1"; }
-    rocksdb::Slice Transform(const rocksdb::Slice& key) const override { return {key.data(), 1}; }
-    bool InDomain(const rocksdb::Slice& key) const override {
-        return !plain_inserts && !key.empty();
-    }
-};
-
 rocksdb::BlockBasedTableOptions table_options(std::shared_ptr<rocksdb::Cache> cache) {
     rocksdb::BlockBasedTableOptions table;
     table.block_cache = std::move(cache);
@@ -106,9 +91,6 @@ rocksdb::BlockBasedTableOptions table_options(std::shared_ptr<rocksdb::Cache> ca
 }
 
 }  // namespace
-
-PlainInserts::PlainInserts(bool plain) { plain_inserts = plain; }
-PlainInserts::~PlainInserts() { plain_inserts = false; }
 
 // Each part of the cache evicts by itself, so one has to be large beside the index and the filter
 // of a table (some 100 KiB each). RocksDB alone would make parts of 512 KiB.
@@ -162,7 +144,7 @@ rocksdb::Options make_options(const RocksOptions& options, rocksdb::Env* env,
 
     o.disable_auto_compactions = !options.compacts;
     o.write_buffer_size = options.write_buffer_bytes;
-    o.memtable_insert_with_hint_prefix_extractor = std::make_shared<SpaceOfKey>();
+    o.memtable_factory = make_memtable_factory();
     // Most reads are of keys that are not in a memtable, and cost less so.
     o.memtable_whole_key_filtering = true;
     o.memtable_prefix_bloom_size_ratio = 0.02;

@@ -45,6 +45,8 @@ Result<std::unique_ptr<port::Engine>> open_rocks_with(const RocksOptions& option
 rocksdb::Options make_options(const RocksOptions& options, rocksdb::Env* env,
                               std::shared_ptr<rocksdb::Cache> cache);
 std::shared_ptr<rocksdb::Cache> make_cache(uint64_t bytes);
+// Requires: the database orders its keys by their bytes.
+std::shared_ptr<rocksdb::MemTableRepFactory> make_memtable_factory();
 
 inline rocksdb::Slice slice(std::string_view text) { return {text.data(), text.size()}; }
 inline rocksdb::Slice slice(const Bytes& bytes) { return slice(bytes.view()); }
@@ -55,16 +57,6 @@ inline Bytes head_of(const rocksdb::Slice& value, size_t bytes) {
 
 // From table files, by this thread.
 inline uint64_t blocks_read() { return rocksdb::get_perf_context()->block_read_count; }
-
-// For the writes of this thread while it lives: a batch with range deletions has to be `plain`
-// (options.cc).
-class PlainInserts {
-public:
-    explicit PlainInserts(bool plain);
-    ~PlainInserts();
-    PlainInserts(const PlainInserts&) = delete;
-    PlainInserts& operator=(const PlainInserts&) = delete;
-};
 
 bool is_no_space(const rocksdb::Status& status);  // also one that disk_internal.h has changed
 Error to_error(const rocksdb::Status& status, std::string_view what);

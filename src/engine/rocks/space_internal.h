@@ -77,6 +77,7 @@ private:
     };
     void add(std::string_view from, std::string_view to, uint64_t batch);
     void cut(std::string_view from, std::string_view to);
+    void cut_key(std::string_view key);
     void count() { count_.store(spans_.size(), std::memory_order_release); }
 
     std::mutex mutex_;

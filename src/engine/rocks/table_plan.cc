@@ -82,6 +82,12 @@ void EmptiedSpans::cut(std::string_view from, std::string_view to) {
     }
 }
 
+void EmptiedSpans::cut_key(std::string_view key) {
+    const auto behind = spans_.upper_bound(key);
+    if (behind != spans_.begin() && key < std::prev(behind)->second.to)
+        cut(key, std::string(key) + '\0');
+}
+
 void EmptiedSpans::add(std::string_view from, std::string_view to, uint64_t batch) {
     if (from >= to) return;
     cut(from, to);
@@ -94,7 +100,7 @@ uint64_t EmptiedSpans::begin(const port::EngineBatch& batch) {
     const uint64_t id = ++batches_;
     for (const auto& op : batch.ops()) {
         if (op.kind == Kind::DeleteRange) add(op.key.view(), op.value.view(), id);
-        if (op.kind == Kind::Put) cut(op.key.view(), op.key.str() + '\0');
+        if (op.kind == Kind::Put) cut_key(op.key.view());
     }
     if (spans_.size() > kSpansMax) spans_.clear();
     count();
@@ -122,7 +128,7 @@ void EmptiedSpans::touch(const port::EngineBatch& batch) {
     if (empty()) return;
     std::lock_guard lock(mutex_);
     for (const auto& op : batch.ops())
-        if (op.kind == port::EngineBatch::Kind::Put) cut(op.key.view(), op.key.str() + '\0');
+        if (op.kind == port::EngineBatch::Kind::Put) cut_key(op.key.view());
     if (spans_.size() > kSpansMax) spans_.clear();
     count();
 }
