@@ -17,6 +17,10 @@ uint32_t hash_of(std::string_view key) {
     return static_cast<uint32_t>(std::hash<std::string_view>{}(key));
 }
 
+auto& segment_of(auto& segments, uint32_t hash) {
+    return segments[uint64_t{hash} * segments.size() >> 32];
+}
+
 // With the head of its buffer, and with what the allocator adds on average.
 size_t bytes_of(const Bytes& text) { return text.empty() ? 0 : 24 + text.size() + text.size() / 8; }
 
@@ -33,6 +37,13 @@ bool is_record(std::string_view key) {
            space == kv::Space::Tracked;
 }
 
+bool is_data_key(std::string_view key) { return key[0] == static_cast<char>(kv::Space::Data); }
+
+uint32_t table_number(std::string_view key) {
+    const auto byte = [key](size_t i) { return uint32_t{static_cast<uint8_t>(key[i])}; };
+    return is_data_key(key) ? byte(5) << 8 | byte(6) : byte(0) << 16;
+}
+
 bool is_script(std::string_view key) { return key[0] == static_cast<char>(kv::Space::Scripts); }
 
 Bytes in_space(kv::Space space, std::string_view rest) {
@@ -41,8 +52,15 @@ Bytes in_space(kv::Space space, std::string_view rest) {
 
 }  // namespace
 
+RecordTable::RecordTable() : segments_(1) {}
+
+bool RecordTable::Segment::is_shared() {
+    if (was_lent && memory.use_count() <= 1) was_lent = false;
+    return was_lent;
+}
+
 // The slot of the key, or the free one that it would get.
-RecordTable::Slot& RecordTable::Segment::place_of(std::string_view key, uint32_t hash) {
+RecordTable::Slot& RecordTable::Segment::place_of(std::string_view key, uint32_t hash) const {
     for (size_t at = hash;; ++at) {
         Slot& slot = slots[at & (slots.size() - 1)];
         if (slot.text.empty()) return slot;
@@ -50,7 +68,7 @@ RecordTable::Slot& RecordTable::Segment::place_of(std::string_view key, uint32_t
     }
 }
 
-void RecordTable::Segment::move_in(Slot& slot) {
+void RecordTable::Segment::add(Slot slot) {
     size_t at = slot.hash;
     while (!slots[at & (slots.size() - 1)].text.empty())
         ++at;
@@ -70,43 +88,65 @@ void RecordTable::Segment::erase(size_t at) {
     }
 }
 
+// Afterwards, the segment is not shared.
 void RecordTable::resize(Segment& segment, size_t slots) {
-    std::vector<Slot> old = std::exchange(segment.slots, std::vector<Slot>(slots));
-    bytes_ += (slots - old.size()) * sizeof(Slot);
-    segment.size = 0;
-    for (Slot& slot : old)
-        if (!slot.text.empty()) segment.move_in(slot);
+    Segment old = std::exchange(segment, {});
+    if (slots > 0) segment.memory = std::make_unique<Slot[]>(slots);
+    segment.slots = {segment.memory.get(), slots};
+    bytes_ += (slots - old.slots.size()) * sizeof(Slot);
+    const bool is_shared = old.is_shared();
+    for (Slot& slot : old.slots)
+        if (!slot.text.empty()) segment.add(is_shared ? slot : std::move(slot));
 }
 
 void RecordTable::divide() {
-    std::vector<Slot> old = std::move(segments_[0].slots);
-    bytes_ -= old.size() * sizeof(Slot);
+    Segment old = std::move(segments_[0]);
+    bytes_ -= old.slots.size() * sizeof(Slot);
     segments_ = std::vector<Segment>(kSegments);
-    for (Slot& slot : old) {
+    const bool is_shared = old.is_shared();
+    for (Slot& slot : old.slots) {
         if (slot.text.empty()) continue;
-        Segment& segment = segment_of(slot.hash);
+        Segment& segment = segment_of(segments_, slot.hash);
         if (2 * segment.size >= segment.slots.size())
             resize(segment, std::max(kSlotsLeast, 2 * segment.slots.size()));
-        segment.move_in(slot);
+        segment.add(is_shared ? slot : std::move(slot));
     }
+}
+
+RecordTable::Loan RecordTable::lend() {
+    for (Segment& segment : segments_)
+        segment.was_lent = true;
+    Loan loan;
+    loan.segments_ = segments_;
+    return loan;
+}
+
+std::optional<Known> RecordTable::Loan::find(std::string_view key) const {
+    const uint32_t hash = hash_of(key);
+    const Segment& segment = segment_of(segments_, hash);
+    if (segment.size == 0) return std::nullopt;
+    const Slot& slot = segment.place_of(key, hash);
+    if (slot.text.empty()) return std::nullopt;
+    return Known{slot.index, slot.text.suffix(key.size())};
 }
 
 std::optional<Known> RecordTable::find(std::string_view key) {
     const uint32_t hash = hash_of(key);
-    Segment& segment = segment_of(hash);
+    Segment& segment = segment_of(segments_, hash);
     if (segment.size == 0) return std::nullopt;
     Slot& slot = segment.place_of(key, hash);
     if (slot.text.empty()) return std::nullopt;
-    slot.used = true;
+    if (!segment.is_shared()) slot.used = true;
     return Known{slot.index, slot.text.suffix(key.size())};
 }
 
 const Bytes& RecordTable::put(std::string_view key, std::string_view value, LogIndex index) {
     if (segments_.size() == 1 && segments_[0].slots.size() > kUndividedSlotsMost) divide();
     const uint32_t hash = hash_of(key);
-    Segment& segment = segment_of(hash);
+    Segment& segment = segment_of(segments_, hash);
     if (4 * segment.size >= 3 * segment.slots.size())
         resize(segment, std::max(kSlotsLeast, 2 * segment.slots.size()));
+    if (segment.is_shared()) resize(segment, segment.slots.size());
     Slot& slot = segment.place_of(key, hash);
     if (slot.text.size() == key.size() + value.size() && slot.text.unique()) {
         // No reader has a slice of the old value.
@@ -128,6 +168,7 @@ const Bytes& RecordTable::put(std::string_view key, std::string_view value, LogI
 bool RecordTable::evict(LogIndex written, bool spare, size_t& steps) {
     for (; hand_segment_ < segments_.size(); ++hand_segment_, hand_slot_ = 0) {
         Segment& segment = segments_[hand_segment_];
+        if (segment.is_shared()) continue;
         for (; hand_slot_ < segment.slots.size(); --steps) {
             if (steps == 0) return false;
             Slot& slot = segment.slots[hand_slot_];
@@ -151,7 +192,8 @@ bool RecordTable::dismantle(size_t& steps) {
         for (auto& slots = segments_.back().slots; !slots.empty(); --steps) {
             if (steps == 0) return false;
             bytes_ -= sizeof(Slot) + bytes_of(slots.back().text);
-            slots.pop_back();
+            if (!segments_.back().is_shared()) slots.back().text = {};
+            slots = slots.first(slots.size() - 1);
         }
     return true;
 }
@@ -288,12 +330,10 @@ void Overlay::clear() {
 // --- reading -------------------------------------------------------------------------------------
 
 RecordTable& Overlay::table_of(std::string_view key) {
-    const bool is_data = key[0] == static_cast<char>(kv::Space::Data);
-    const auto byte = [key](size_t i) { return uint32_t{static_cast<uint8_t>(key[i])}; };
-    const auto [it, is_new] = tables_.try_emplace(is_data ? byte(5) << 8 | byte(6) : byte(0) << 16);
+    const auto [it, is_new] = tables_.try_emplace(table_number(key));
     if (is_new)
         it->second.prefix =
-            Bytes::copy(key.substr(0, is_data ? kv::kDataPrefixBytes : kKeyspaceEnd));
+            Bytes::copy(key.substr(0, is_data_key(key) ? kv::kDataPrefixBytes : kKeyspaceEnd));
     return it->second.records;
 }
 
@@ -464,6 +504,17 @@ Overlay::Frozen Overlay::freeze_all(const std::vector<Bytes>& prefixes, bool cac
         frozen.pages.put({&write, 1}, std::max(known->index, unwritten_.last_index()));
     });
     return frozen;
+}
+
+void Overlay::lend_records(Frozen& frozen) {
+    for (auto& [number, table] : tables_)
+        if (is_data_key(table.prefix.view())) frozen.records.emplace(number, table.records.lend());
+}
+
+std::optional<Known> Overlay::Frozen::find(std::string_view key) {
+    if (const auto it = records.find(table_number(key)); it != records.end())
+        if (auto known = it->second.find(key)) return known;
+    return pages.find(key);
 }
 
 // A write since the freeze has left a page, which the copy does not replace, unless that page was

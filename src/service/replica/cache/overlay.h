@@ -11,6 +11,7 @@
 #pragma once
 
 #include <deque>
+#include <memory>
 
 #include "base/metrics.h"
 #include "service/replica/cache/pages.h"
@@ -22,7 +23,26 @@ namespace asterias::replica {
 // A hash table with open addressing. A large one consists of many segments, which grow and shrink
 // one at a time, so that no operation takes long. Threading: one owner.
 class RecordTable {
+    struct Segment;
+
 public:
+    // The records of one moment, in segments that it shares with its table. The table copies a
+    // shared segment before it writes there, and evicts nothing from one.
+    // Threading: another thread may read it, but the owner of the table destroys it.
+    class Loan {
+    public:
+        std::optional<Known> find(std::string_view key) const;
+
+    private:
+        friend class RecordTable;
+        std::vector<Segment> segments_;
+    };
+
+    RecordTable();
+    RecordTable(RecordTable&&) = default;
+    RecordTable& operator=(RecordTable&&) = default;
+
+    Loan lend();
     std::optional<Known> find(std::string_view key);
     // Returns the table's copy of the key, followed by the value. It lasts until the next change.
     const Bytes& put(std::string_view key, std::string_view value, LogIndex index);
@@ -41,21 +61,21 @@ private:
         uint32_t used : 1 = 0;
     };
     struct Segment {
-        std::vector<Slot> slots;  // a power of two, or none
+        std::shared_ptr<Slot[]> memory;
+        std::span<Slot> slots;  // in that memory; a power of two, or none
         size_t size = 0;
+        bool was_lent = false;
 
-        Slot& place_of(std::string_view key, uint32_t hash);
-        void move_in(Slot& slot);
+        bool is_shared();
+        Slot& place_of(std::string_view key, uint32_t hash) const;
+        void add(Slot slot);
         void erase(size_t at);
     };
 
-    Segment& segment_of(uint32_t hash) {
-        return segments_[uint64_t{hash} * segments_.size() >> 32];
-    }
     void resize(Segment& segment, size_t slots);
     void divide();
 
-    std::vector<Segment> segments_{1};
+    std::vector<Segment> segments_;
     size_t bytes_ = 0;
     size_t hand_segment_ = 0, hand_slot_ = 0;
 };
@@ -134,6 +154,10 @@ public:
         size_t bytes_max = 0;  // to which reads from the engine may let it grow
         bool has_grown = false, has_overflowed = false;
         uint64_t generation = 0;
+        std::map<uint32_t, RecordTable::Loan> records{};  // of keys, by database
+
+        // nullopt: the engine knows.
+        std::optional<Known> find(std::string_view key);
     };
 
     Overlay(OverlayMemory& memory, KeyspaceId keyspace);
@@ -169,6 +193,9 @@ public:
     Frozen freeze(const std::vector<Bytes>& prefixes, bool cached);
     // The same, with all other unwritten changes.
     Frozen freeze_all(const std::vector<Bytes>& prefixes, bool cached);
+    // Adds all cached records of keys to a copy of this moment. While the copy has them, writes are
+    // slow. So this is for a command that holds up the others anyway.
+    void lend_records(Frozen& frozen);
     // Keeps what a frozen copy has read from the engine, if that is still true.
     void adopt(const Frozen& frozen);
 
@@ -180,7 +207,7 @@ private:
     };
     struct Table {
         Bytes prefix;  // of its keys
-        RecordTable records;
+        RecordTable records{};
     };
 
     RecordTable& table_of(std::string_view key);

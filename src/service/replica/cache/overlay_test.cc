@@ -103,9 +103,11 @@ TEST(Overlay, ShowsTheNewestStateWhateverIsCached) {
             if (!s.prng.chance(0.05)) continue;
             s.overlay.adopt(frozen);
             frozen = s.overlay.freeze_all({s.prefix}, s.prng.chance(0.5));
+            if (s.prng.chance(0.5)) s.overlay.lend_records(frozen);
             snapshot = s.engine->snapshot();
             then = s.model;
         }
+        frozen = {};
         s.write_to_engine();
         for (int i = 0; i < 100; ++i)
             s.memory.tick();
@@ -145,6 +147,44 @@ TEST(RecordTable, AWriteDoesNotChangeWhatWasRead) {
     EXPECT_EQ(read.value.view(), "two");
     EXPECT_EQ(read.index, LogIndex(2));
     EXPECT_EQ(table.find("key").value().value.view(), "six");
+}
+
+TEST(RecordTable, ALoanStaysAsItWasWhileItsTableGrowsEvictsAndEnds) {
+    constexpr uint64_t kKeys = 30'000;
+    Prng prng(1);
+    RecordTable table;
+    std::vector<std::string> values(kKeys);
+    std::vector<std::pair<RecordTable::Loan, std::vector<std::string>>> loans;
+    size_t steps = SIZE_MAX;
+    for (uint64_t i = 0; i < kKeys; ++i) {
+        const size_t bytes = table.bytes();
+        for (const uint64_t key : {prng.below(i + 1), i})
+            table.put(std::to_string(key), values[key] = std::to_string(i), LogIndex(1));
+        const bool has_doubled = table.bytes() > bytes + 100'000;  // it may be divided next
+        if (has_doubled || i == kKeys - 300 || prng.chance(0.0002))
+            loans.emplace_back(table.lend(), values);
+    }
+    for (uint64_t key = 0; key < kKeys; ++key)
+        ASSERT_EQ(table.find(std::to_string(key)).value().value.view(), values[key]);
+    ASSERT_TRUE(table.evict(LogIndex(1), false, steps));
+    ASSERT_TRUE(table.dismantle(steps));
+    EXPECT_EQ(table.bytes(), 0u);
+    for (const auto& [loan, then] : loans)
+        for (uint64_t key = 0; key < kKeys; ++key)
+            ASSERT_EQ(loan.find(std::to_string(key)).value_or(Known()).value.view(), then[key]);
+}
+
+TEST(Overlay, LentRecordsAreNotReadFromTheEngine) {
+    Subject s(1, 1'000'000);
+    const kv::Write write{kv::data_key(kKeyspace, 3, "key"), Bytes::literal("value")};
+    s.overlay.put({&write, 1}, LogIndex(1));
+    s.overlay.written(LogIndex(1));
+    Overlay::Frozen frozen = s.overlay.freeze_all({}, true);
+    s.overlay.lend_records(frozen);
+    const auto empty_engine = s.engine->snapshot();
+    FrozenView view(frozen, *empty_engine);
+    EXPECT_EQ(view.get(write.key), write.record);
+    EXPECT_EQ(view.get(kv::data_key(kKeyspace, 0, "key")), std::nullopt);
 }
 
 // The engine would have to step over every score that the member ever had.

@@ -46,7 +46,11 @@ Overlay::Frozen freeze_for(const Work& work, Overlay& overlay, bool is_long) {
             append_prefixes(work.keys[i], id, prefixes);
     const bool reads_any = work.command.for_group() || kv::reads_unnamed_keys(work.command) ||
                            txn::is_optimistic(work.command);
-    return reads_any ? overlay.freeze_all(prefixes, is_long) : overlay.freeze(prefixes, is_long);
+    if (!reads_any) return overlay.freeze(prefixes, is_long);
+    Overlay::Frozen frozen = overlay.freeze_all(prefixes, is_long);
+    if (is_long && kv::uses_scripts(work.command) && work.command.is_write())
+        overlay.lend_records(frozen);
+    return frozen;
 }
 
 // The batch of a Prepare checks the keys that the client watches.
@@ -289,7 +293,7 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     // It may run again.
     if (!unreadable.empty() || (scripts && !scripts->questions.open.empty())) return;
     // To free many pages takes time, which the shard has not.
-    if (!frozen.has_grown || frozen.has_overflowed) frozen = {};
+    if (!frozen.has_grown || frozen.has_overflowed) frozen.pages = {};
 }
 
 kv::Evaluation Work::take_evaluation() {
@@ -377,6 +381,7 @@ port::Task<> Offload::run(std::shared_ptr<Work> work, uint64_t read) {
         else if (!work->unreadable.empty())
             runs = co_await mend_values(*work);
     }
+    work->frozen.records.clear();  // on the shard, even if the group has stopped
     if (scripts) {
         // Also if it has ended by itself, because SCRIPT KILL has answered OK.
         if (scripts->is_killed) work->evaluation = {kv::Reply::error(kv::kKilled), {}};

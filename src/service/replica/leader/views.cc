@@ -131,7 +131,7 @@ void FrozenView::throw_damaged(const Error& error) {
 
 std::optional<Bytes> FrozenView::get(const Bytes& key) {
     if (is_new(key)) return std::nullopt;
-    if (auto known = frozen_.pages.find(key.view())) return shown(std::move(*known));
+    if (auto known = frozen_.find(key.view())) return shown(std::move(*known));
     auto got = engine_.get(key.view());
     if (!got && MUTANT(replica_unreadable_value_is_absent)) return std::nullopt;
     if (!got) throw_damaged(got.error());
@@ -146,7 +146,7 @@ std::optional<Bytes> FrozenView::get(const Bytes& key) {
 }
 
 std::optional<Bytes> FrozenView::get_bytes(const Bytes& key, ByteRange part) {
-    if (is_new(key) || frozen_.pages.find(key.view())) return View::get_bytes(key, part);
+    if (is_new(key) || frozen_.find(key.view())) return View::get_bytes(key, part);
     auto got = engine_.get_bytes(key.view(), part);
     if (!got) throw_damaged(got.error());
     return std::move(*got);
