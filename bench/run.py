@@ -37,6 +37,7 @@ import dns_port  # noqa: E402
 import doors  # noqa: E402
 import gossip  # noqa: E402
 import http_port  # noqa: E402
+import instructions  # noqa: E402
 import modes  # noqa: E402
 import mqtt  # noqa: E402
 import objects  # noqa: E402
@@ -331,6 +332,9 @@ class Groups(Bench):
     def group_builds(self):
         builds.builds(self)
 
+    def group_instructions(self):
+        instructions.instructions(self)
+
     def group_modes(self):
         modes.modes(self)
 
@@ -371,10 +375,10 @@ class Groups(Bench):
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
     " tls connections http sizes cold habits types large changes coordination dns sql queues topics"
-    " records mqtt objects proxy flows modes programs agents sharing redis-benchmark"
+    " records mqtt objects proxy flows modes programs agents sharing redis-benchmark instructions"
 ).split()
 ON_REQUEST = ["run-tests", "builds"]
-WITHOUT_GENERATOR = {"records", "objects"}
+WITHOUT_GENERATOR = {"records", "objects", "instructions"}
 
 
 def measure(options, groups):
@@ -418,7 +422,7 @@ def main():
         default=os.path.join(ROOT, "build/release/asterias"),
         help="the program that is measured",
     )
-    parser.add_argument("--other", help="another build of the program, for the rows builds")
+    parser.add_argument("--other", help="another build, for the rows builds and instructions")
     parser.add_argument("--port-step", type=int, default=1)
     parser.add_argument(
         "--rows",
