@@ -20,6 +20,7 @@
 #include "engine/rocks/table_files_internal.h"
 #include "engine/rocks/worker.h"
 #include "port/disk.h"
+#include "port/engine_busy.h"
 
 namespace asterias::engine {
 namespace {
@@ -344,7 +345,7 @@ Result<EngineSeq> RocksEngine::write(const EngineBatch& batch) {
     const uint64_t emptying = rows.HasDeleteRange() ? emptied.begin(batch) : 0;
     const Status status = db_->Write(volatile_write_, &rows);
     if (!status.ok() && emptying) emptied.refused(emptying);
-    if (status.IsIncomplete()) return fail(Errc::NoSpace, "engine: stalled");
+    if (status.IsIncomplete()) return fail(Errc::NoSpace, std::string(port::kEngineBusy));
     if (!status.ok()) {
         disk_.fail();
         return fail(Errc::Io, "engine write: " + status.ToString());

@@ -14,6 +14,7 @@
 
 #include "core/session/effects.h"
 #include "engine/mem/mem.h"
+#include "port/engine_busy.h"
 #include "runtime/sim/disk.h"
 #include "runtime/sim/tiny_shard.h"
 #include "service/execute/execute.h"
@@ -89,9 +90,11 @@ public:
     size_t writes = 0, most_operations = 0;  // most: of one write
     size_t reads = 0, under_way = 0, most_under_way = 0;
     size_t scanned = 0;  // bytes
+    bool is_busy = false;
 
     Result<port::EngineSeq> write(const port::EngineBatch& batch) override {
         ++writes;
+        if (is_busy) return fail(Errc::NoSpace, std::string(port::kEngineBusy));
         most_operations = std::max(most_operations, batch.ops().size());
         return engine_->write(batch);
     }

@@ -251,6 +251,19 @@ TEST(Trouble, WhereEveryEngineIsFullANewLeaderReadsAndDeletesAndRefusesTheRest) 
     EXPECT_EQ(b.read("k").text.view(), "z");
 }
 
+TEST(Trouble, AWriteWaitsForABusyEngineAndIsNotToldOfAFullDisk) {
+    Bench b(1);
+    b.stall_patience = seconds(1);
+    b.restart();
+    b.engine->is_busy = true;
+    ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::Done);
+    b.run_for(seconds(2));
+    b.submit(2, 2, set("k", "w"), 1'000'000);
+    b.run_for(milliseconds(100));
+    b.engine->is_busy = false;
+    EXPECT_EQ(b.await(2).kind, Kind::Done);
+}
+
 // What was applied and the engine did not take is seen all the same. (One of several gives up its
 // lead to one that has space.)
 TEST(Trouble, ReadsOfALeaderThatIsAloneGoOnWhileItsEngineIsFull) {

@@ -6,6 +6,7 @@
 #include "base/backoff.h"
 #include "base/mutant.h"
 #include "core/catalogue/changes.h"
+#include "port/engine_busy.h"
 #include "port/sync.h"
 #include "service/replica/driver/bulk_window.h"
 
@@ -371,6 +372,7 @@ bool Applier::note_written(const Result<port::EngineSeq>& written, const Unwritt
     const bool stalled = !written && written.error().code == Errc::NoSpace;
     if (stalled && !engine_stalled_) stalled_since_ = group_.now();
     engine_stalled_ = stalled;
+    engine_busy_ = stalled && written.error().context == port::kEngineBusy;
     // A refused batch was copied for nothing.
     next_engine_try_ = group_.now() + kEngineRetry * (1 + what.bytes / kEngineRetryBytes);
     if (stalled) return false;

@@ -95,6 +95,8 @@ public:
     // The engine refused the last write for want of space.
     bool is_stalled() const { return engine_stalled_; }
     Instant stalled_since() const { return stalled_since_; }
+    // The cause is the engine's background work, and not a full disk.
+    bool is_engine_busy() const { return engine_stalled_ && engine_busy_; }
     // And nothing more is applied until it takes one.
     bool is_blocked() const {
         return engine_stalled_ && unwritten_.bytes >= group_.parts.unwritten_bytes_max;
@@ -161,6 +163,7 @@ private:
     std::optional<Instant> yields_since_;
     Instant yields_until_;  // a bulk group applies nothing before, while the engine is behind
     bool engine_stalled_ = false;  // it refused the last write for want of space
+    bool engine_busy_ = false;
     Instant stalled_since_, next_engine_try_;
     Instant next_engine_write_;            // by a tick
     bool pauses_ = false, polls_ = false;  // for catch_up()

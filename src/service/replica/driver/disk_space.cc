@@ -12,6 +12,7 @@ namespace {
 // More than the head of an entry and of its records.
 constexpr uint64_t kEntryMargin = 4096;
 constexpr Duration kQuorumPatience = seconds(1);
+constexpr Duration kBusyEnginePatience = seconds(4);  // less than the usual deadline of a command
 
 }  // namespace
 
@@ -25,9 +26,9 @@ void DiskSpace::look_at_space() {
         // What the engine holds durably the journal can forget, and gives back its segments.
         if (full) group_.parts.engine.request_flush();
     }
-    // A bulk engine stalls whenever its writers outrun the disk. That is no reason for an election.
-    const bool stalled =
-        full || (group_.parts.bulk_window ? is_engine_full() : applier_.is_stalled());
+    // An engine stalls whenever its writers outrun the disk. That is no reason for an election.
+    const bool is_patient = group_.parts.bulk_window || applier_.is_engine_busy();
+    const bool stalled = full || (is_patient ? is_engine_full() : applier_.is_stalled());
     if (std::exchange(told_stalled_, stalled) == stalled) return;
     if (!full)
         group_.log.warn(
@@ -41,8 +42,9 @@ bool DiskSpace::full() const {
 }
 
 bool DiskSpace::is_engine_full() const {
-    return applier_.is_stalled() &&
-           group_.now() - applier_.stalled_since() >= group_.parts.stall_patience;
+    const Duration patience = std::max(
+        group_.parts.stall_patience, applier_.is_engine_busy() ? kBusyEnginePatience : Duration());
+    return applier_.is_stalled() && group_.now() - applier_.stalled_since() >= patience;
 }
 
 bool DiskSpace::holds_back() const {
