@@ -94,7 +94,7 @@ def rounds_of_other_ports(node: Node) -> Iterator[Rounds]:
         return SINGLE_CALLS
 
     with (
-        contextlib.closing(http.client.HTTPConnection(*node.s3, timeout=PATIENCE)) as s3,
+        contextlib.closing(http.client.HTTPConnection(HOST, node.s3[1], timeout=PATIENCE)) as s3,
         _amqp.connect(node.amqp, heartbeat=0) as amqp,
         _kafka.Wire(node) as kafka,
         etcd3.client(*node.etcd) as etcd,
@@ -142,6 +142,7 @@ def of_asterias(program: str, folder: pathlib.Path) -> Costs:
 
     def settle() -> None:
         """Lets the engine write what it has collected."""
+        assert node.process
         for _ in range(2):
             time.sleep(0.35)
             clock.advance(350)

@@ -289,18 +289,18 @@ port::Task<Result<Bytes>> answer_master_keys(ClusterAccess& access, Registry&) {
 // Reports orphaned chunks, missing keys, and garbage collection or notifications that are overdue.
 
 Feature file_feature() {
-    return {
-        .facet = kv::Facet::Files,
-        .find = find_file_problems,
-        .has_public_findings = true,
-        .verify = find_broken_files,
-        .fault = FindingCode::FileChunksMissing,
-        .find_owners = find_files_of,
-        .after_loss =
-            "Delete these files, and upload them again or take them from a backup. In a bucket with versions, delete the named version with --version-id.",
-        .find_locked = find_locked_buckets,
-        .call = kMasterKeysCall,
-        .answer = answer_master_keys};
+    return {.facet = kv::Facet::Files,
+            .find = find_file_problems,
+            .has_public_findings = true,
+            .verify = find_broken_files,
+            .fault = FindingCode::FileChunksMissing,
+            .find_owners = find_files_of,
+            .after_loss =
+                "Delete these files, and upload them again or take them from a backup. "
+                "In a bucket with versions, delete the named version with --version-id.",
+            .find_locked = find_locked_buckets,
+            .call = kMasterKeysCall,
+            .answer = answer_master_keys};
 }
 
 }  // namespace asterias::node

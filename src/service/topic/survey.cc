@@ -417,16 +417,16 @@ port::Task<Result<Findings>> find_topic_problems(ClusterAccess& access) {
 }  // namespace
 
 Feature topic_feature() {
-    return {
-        .facet = kv::Facet::Topics,
-        .find = find_topic_problems,
-        .metrics_path = "/metrics/topics",
-        .metrics = topic_metrics,
-        .find_owners = find_topics_of,
-        .after_loss =
-            "Consumers wait at such a batch, so move them to the next offset with "
-            "asterias topic reset. No new backup is complete until the batch is deleted, "
-            "by retention or with all earlier records by asterias topic trim. Both need a cleanup.policy with delete."};
+    return {.facet = kv::Facet::Topics,
+            .find = find_topic_problems,
+            .metrics_path = "/metrics/topics",
+            .metrics = topic_metrics,
+            .find_owners = find_topics_of,
+            .after_loss =
+                "Consumers wait at such a batch, so move them to the next offset with "
+                "asterias topic reset. No new backup is complete until the batch is deleted, "
+                "by retention or with all earlier records by asterias topic trim. "
+                "Both need a cleanup.policy with delete."};
 }
 
 }  // namespace asterias::node

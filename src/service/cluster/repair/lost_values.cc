@@ -43,7 +43,8 @@ port::Task<> LostValues::name(GroupId group, std::vector<Bytes> keys) {
 
 std::vector<Finding> LostValues::findings() const {
     constexpr std::string_view kAtStandby =
-        "Do not delete this data at the primary, which has its own copies. Remove this standby, and set it up again on empty directories.";
+        "Do not delete this data at the primary, which has its own copies. "
+        "Remove this standby, and set it up again on empty directories.";
     const bool is_standby = site::is_standby(site::phase_of(*access_.catalogue()));
     std::vector<Finding> found;
     for (const auto& [group, lost] : lost_)

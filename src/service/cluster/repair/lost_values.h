@@ -1,6 +1,6 @@
 // service/cluster/repair/lost_values.h: tells `asterias why` which records and files have a value
-// that no replica can read, and how many values this node has repaired. A group's leader reports its
-// lost values. Threading: shard 0.
+// that no replica can read, and how many values this node has repaired. A group's leader reports
+// its lost values. Threading: shard 0.
 #pragma once
 
 #include "service/cluster/access.h"
