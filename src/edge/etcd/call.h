@@ -13,6 +13,7 @@
 #include "edge/etcd/methods.h"
 #include "edge/etcd/options.h"
 #include "edge/etcd/watches.h"
+#include "edge/shared/gateway.h"
 #include "edge/shared/unread_budget.h"
 #include "facet/etcd/completion.h"
 #include "proto/grpc/framing.h"
