@@ -4,7 +4,8 @@
 //
 // 1. No node is removed, and its row never changes. So readers take no lock.
 // 2. A node is linked from the lowest level upwards, each time by a compare-and-swap. So several
-//    threads may insert at once, and whoever reaches a node can go on at that level and below.
+//    threads may insert at once. A search that reaches a node at one level can continue from that
+//    node at the same level and at all lower levels.
 // 3. The rows of a batch ascend. So each thread begins its search where it inserted last.
 #include <array>
 #include <atomic>
@@ -42,7 +43,7 @@ public:
         }
     }
 
-    // Of the rows of one key, the newest is the first.
+    // If two rows have the same key, the newer row sorts first.
     bool operator<(const RowKey& other) const {
         const size_t common = std::min(key_.size(), other.key_.size());
         if (const int order = std::memcmp(key_.data(), other.key_.data(), common)) return order < 0;
