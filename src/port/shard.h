@@ -87,6 +87,13 @@ public:
     // come from any thread (an engine's reader hands its answer back so).
     virtual void submit(ShardId to, Callback fn) = 0;
     virtual size_t shard_count() const = 0;
+    // Runs and destroys `work` on another thread, and then runs `done` on this shard. Calls may end
+    // in any order, and never end if the node stops first. `work` owns all that it touches, and
+    // waits for nothing. The caller bounds how many calls are under way. See also port/compute.h.
+    virtual void compute(Callback work, Callback done) {
+        post(std::move(work));
+        post(std::move(done));
+    }
 
     // `hook` is called at every turn end until removed; it must be removed before it dies.
     virtual void add_turn_hook(TurnPhase phase, TurnHook& hook) = 0;

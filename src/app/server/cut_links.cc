@@ -86,6 +86,9 @@ public:
     void post(port::Callback fn) override { inner_.post(std::move(fn)); }
     void submit(ShardId to, port::Callback fn) override { inner_.submit(to, std::move(fn)); }
     size_t shard_count() const override { return inner_.shard_count(); }
+    void compute(port::Callback work, port::Callback done) override {
+        inner_.compute(std::move(work), std::move(done));
+    }
     void add_turn_hook(port::TurnPhase phase, port::TurnHook& hook) override {
         inner_.add_turn_hook(phase, hook);
     }

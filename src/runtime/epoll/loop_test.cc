@@ -9,6 +9,7 @@
 
 #include <gtest/gtest.h>
 
+#include "port/compute.h"
 #include "port/sync.h"
 #include "runtime/epoll/shard.h"
 #include "runtime/epoll/testing.h"
@@ -289,6 +290,32 @@ TEST(Watchdog, CountsAndLogsASlowTurn) {
     EXPECT_NE(world.sink.text().find("a turn of shard 0 took"), std::string::npos);
     EXPECT_GT(world.registry.counter("asterias_loop_slow_turns_total", "", "shard=\"0\"").value(),
               0u);
+}
+
+TEST(Compute, TheLoopGoesOnMeanwhileAndGetsTheResult) {
+    std::latch has_turned(1);
+    World().run([&](Shard& shard) -> Task<void> {
+        const auto loop = std::this_thread::get_id();
+        shard.timers().after({}, [&] { has_turned.count_down(); });
+        const auto work = [&] {
+            has_turned.wait();
+            return std::this_thread::get_id();
+        };
+        const auto worker = co_await port::compute(shard, work);
+        EXPECT_NE(worker, loop);
+        EXPECT_EQ(std::this_thread::get_id(), loop);
+    });
+}
+
+TEST(Compute, NoWorkOutlivesTheRun) {
+    const auto owned = std::make_shared<int>();
+    World world;
+    world.run([&](Shard& shard) -> Task<void> {
+        for (int i = 0; i < 10'000; ++i)
+            shard.compute([owned] { std::this_thread::yield(); }, [] {});
+        co_return;
+    });
+    EXPECT_EQ(owned.use_count(), 1);
 }
 
 }  // namespace

@@ -137,6 +137,7 @@ struct Runtime::Impl {
         // Threads first: they deliver to shards.
         common.blocking.join();
         common.resolving.join();
+        common.computing.join();
         for (auto& shard : common.shards)
             static_cast<EpollDisk&>(shard->disk()).join();
         signals.reset();
@@ -214,6 +215,8 @@ void Runtime::run(std::function<void(port::Shard&)> start) {
     run_shard(*shards[0]);
     for (auto& thread : threads)
         thread.join();
+    // A computation may use a port that the caller destroys next, such as the cipher.
+    impl_->common.computing.join();
 }
 
 void Runtime::unwatched(ShardId id, const std::function<void()>& what) {

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "runtime/epoll/disk/disk.h"
 #include "runtime/epoll/net.h"
+#include "runtime/epoll/priority.h"
 
 namespace asterias::runtime {
 
@@ -20,6 +21,7 @@ Common::Common(RuntimeOptions o, Registry& r, Log l)
       gate(o.shards),
       blocking("ast-blocking", o.blocking_threads),
       resolving("ast-resolving", 4),
+      computing("ast-compute", o.shards),
       listens(std::make_unique<ListenTable>()) {}
 Common::~Common() = default;
 
@@ -43,7 +45,11 @@ EpollShard::Metrics::Metrics(Registry& r, const std::string& l)
                               "ran out.",
                               l)),
       wakeups(r.counter("asterias_loop_wakeups_total",
-                        "Times that another thread woke the event loop.", l)) {}
+                        "Times that another thread woke the event loop.", l)),
+      computations(r.counter("asterias_loop_computations_total",
+                             "Pieces of data that the event loop gave to another thread, to be "
+                             "hashed, encrypted, decrypted or decompressed.",
+                             l)) {}
 
 Result<std::unique_ptr<EpollShard>> EpollShard::create(Common& common, ShardId id) {
     auto poller = TRY(Poller::create());
@@ -77,6 +83,15 @@ void EpollShard::submit(ShardId to, port::Callback fn) {
     if (to == id_ && std::this_thread::get_id() == loop_thread_) return post(std::move(fn));
     CHECK(to.value < common_.shards.size(), "messages go to shards of this node");
     common_.shards[to.value]->deliver(std::move(fn));
+}
+
+void EpollShard::compute(port::Callback work, port::Callback done) {
+    metrics_.computations.add();
+    common_.computing.push([this, first = std::move(work), then = std::move(done)]() mutable {
+        prefer_throughput();
+        std::exchange(first, nullptr)();
+        deliver(std::move(then));
+    });
 }
 
 void EpollShard::deliver(port::Callback fn) {

@@ -74,6 +74,7 @@ struct Common {
     Gate gate;
     Workers blocking;
     Workers resolving;  // a name server that is silent must not hold up the disk
+    Workers computing;  // for Shard::compute(), with at most one thread for each shard
     std::unique_ptr<ListenTable> listens;
     std::vector<std::unique_ptr<EpollShard>> shards;
 
@@ -106,6 +107,7 @@ public:
     void post(port::Callback fn) override { posted_.push_back(std::move(fn)); }
     void submit(ShardId to, port::Callback fn) override;
     size_t shard_count() const override { return common_.shards.size(); }
+    void compute(port::Callback work, port::Callback done) override;
     void add_turn_hook(port::TurnPhase phase, port::TurnHook& hook) override;
     void remove_turn_hook(port::TurnHook& hook) override;
     port::LoopLoad loop_load() const override { return load_.load(now_); }
@@ -138,7 +140,7 @@ public:
 private:
     struct Metrics {
         Counter &turns, &slow_turns, &busy_seconds, &receives, &received_bytes, &sends, &sent_bytes,
-            &accepts, &accept_errors, &wakeups;
+            &accepts, &accept_errors, &wakeups, &computations;
         Metrics(Registry& registry, const std::string& label);
     };
     EpollShard(Common& common, ShardId id, Poller poller, Fd wake);

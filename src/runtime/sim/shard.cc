@@ -152,6 +152,15 @@ void SimShard::submit(ShardId to, port::Callback fn) {
     kernel_.push(inbox.last_arrival, EventKind::Submit, node_.index, node_.epoch, to.value, index_);
 }
 
+// The work runs late, so that a sanitizer notices if it touches what it does not own.
+void SimShard::compute(port::Callback work, port::Callback done) {
+    after(kernel_.between({}, kLateWakeup),
+          [first = std::move(work), then = std::move(done)]() mutable {
+              std::exchange(first, nullptr)();
+              then();
+          });
+}
+
 void SimShard::receive_submit(size_t from) {
     auto& callbacks = inboxes_[from].callbacks;
     CHECK(!callbacks.empty(), "one event was pushed for each submitted callback");

@@ -37,6 +37,7 @@ public:
     void post(port::Callback fn) override;
     void submit(ShardId to, port::Callback fn) override;
     size_t shard_count() const override;
+    void compute(port::Callback work, port::Callback done) override;
     void add_turn_hook(port::TurnPhase phase, port::TurnHook& hook) override;
     void remove_turn_hook(port::TurnHook& hook) override;
     bool crashed() const override;
