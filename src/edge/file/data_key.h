@@ -3,7 +3,7 @@
 // 1. A data key is random, and is stored only wrapped: by a master key of the nodes, or by a key
 //    that the client sends with each request.
 // 2. A DataKey of the kind None stands for no encryption, and leaves all data as it is.
-// Threading: one shard. The gateway's cipher outlives the key.
+// Threading: one owner, on any thread. The gateway's cipher outlives the key.
 #pragma once
 
 #include "edge/file/files.h"
@@ -24,6 +24,9 @@ struct Encryption {
 Encryption default_encryption(const BucketSettings& settings);
 // Returns the kind of a stored object or upload.
 Encryption::Kind encryption_of(const std::vector<file::Header>& headers);
+
+// So many bytes are encrypted or decrypted on another thread.
+inline constexpr size_t kLongCipherBytes = size_t{128} * 1024;
 
 class DataKey {
 public:

@@ -97,6 +97,28 @@ struct EncryptedFiles : FileStreams {
     Encryption encryption{Kind::Master};
 };
 
+TEST_F(EncryptedFiles, AnUploadThatEndsWhileAChunkIsEncryptedDoesNotSendIt) {
+    std::optional<Upload> upload(std::in_place, *files, new_key());
+    host->shard().post([&] {
+        upload->write(Bytes::copy(text_of(kChunkBytes))).then([&](auto) { upload.reset(); });
+    });
+    groups.holds_chunks = true;
+    world.run_for(seconds(1));
+    EXPECT_FALSE(upload);
+    EXPECT_TRUE(groups.held.empty());
+}
+
+TEST_F(EncryptedFiles, ADownloadMayEndWhileAChunkIsDecrypted) {
+    store(text_of(kChunkBytes));
+    std::optional<Download> download(std::in_place, *files, object(), Download::Range());
+    // The second post() comes behind that of the reply.
+    groups.spoil = [&](const kv::Command&, kv::Reply&) {
+        host->shard().post([&] { host->shard().post([&] { download.reset(); }); });
+    };
+    EXPECT_FALSE(wait(download->read(), seconds(1)));
+    EXPECT_FALSE(download);
+}
+
 TEST_F(EncryptedFiles, RandomSizesPartsAndRangesComeBackAndNoPlainTextIsStored) {
     for (uint64_t seed = 1; seed <= 24; ++seed) {
         SCOPED_TRACE(seed);

@@ -3,6 +3,7 @@
 #include "edge/file/data_key.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/blob_calls.h"
+#include "port/compute.h"
 
 namespace asterias::edge {
 namespace {
@@ -34,9 +35,11 @@ private:
 
     file::FileOutcome<Bytes> open(const file::Object& object, std::string_view customer_key);
     void ask_ahead();
-    ByteRange stored_range(const Piece& piece) const;
-    std::optional<Bytes> content_in(const kv::Reply& reply, const Piece& piece) const;
+    static ByteRange stored_range(const Piece& piece, const DataKey& key);
+    static std::optional<Bytes> content_in(const kv::Reply& reply, const Piece& piece,
+                                           const DataKey& key);
     void on_chunk(uint64_t number, const kv::Reply& reply);
+    void on_content(uint64_t number, std::optional<Bytes> content);
     void deliver();
     void renew();
 
@@ -117,7 +120,7 @@ void Download::Stream::ask_ahead() {
         offset_ += piece.bytes;
         unasked_ -= piece.bytes;
         const uint64_t number = delivered_ + pieces_.size();
-        const ByteRange range = stored_range(piece);
+        const ByteRange range = stored_range(piece, key_);
         const bool is_part = range.bytes <= chunk::kChunkBytes / 2 && files_.is_upgraded();
         piece.held_bytes = is_part ? range.bytes : piece.chunk_bytes;
         pieces_.push_back(piece);
@@ -132,8 +135,8 @@ void Download::Stream::ask_ahead() {
 }
 
 // An encrypted piece needs all the segments that it touches.
-ByteRange Download::Stream::stored_range(const Piece& piece) const {
-    if (!key_) return {piece.offset, piece.bytes};
+ByteRange Download::Stream::stored_range(const Piece& piece, const DataKey& key) {
+    if (!key) return {piece.offset, piece.bytes};
     constexpr size_t kSegment = file::kSegmentBytes;
     const size_t first = piece.offset / kSegment * kSegment;
     const size_t end = (piece.offset + piece.bytes + kSegment - 1) / kSegment * kSegment;
@@ -141,14 +144,14 @@ ByteRange Download::Stream::stored_range(const Piece& piece) const {
             file::encrypted_bytes(std::min(end, piece.chunk_bytes) - first)};
 }
 
-std::optional<Bytes> Download::Stream::content_in(const kv::Reply& reply,
-                                                  const Piece& piece) const {
-    const size_t chunk_bytes = key_ ? file::encrypted_bytes(piece.chunk_bytes) : piece.chunk_bytes;
-    auto stored = chunk::content_in(reply, piece.place, chunk_bytes, stored_range(piece));
-    if (!stored || !key_) return stored;
+std::optional<Bytes> Download::Stream::content_in(const kv::Reply& reply, const Piece& piece,
+                                                  const DataKey& key) {
+    const size_t chunk_bytes = key ? file::encrypted_bytes(piece.chunk_bytes) : piece.chunk_bytes;
+    auto stored = chunk::content_in(reply, piece.place, chunk_bytes, stored_range(piece, key));
+    if (!stored || !key) return stored;
     const size_t skipped = piece.offset % file::kSegmentBytes;
     const uint64_t first = piece.place.index * chunk::kChunkBytes + piece.offset - skipped;
-    const auto plain = key_.decrypt({piece.place.blob, first}, stored->view());
+    const auto plain = key.decrypt({piece.place.blob, first}, stored->view());
     if (!plain) return std::nullopt;
     return plain->slice(skipped, piece.bytes);
 }
@@ -157,7 +160,20 @@ void Download::Stream::on_chunk(uint64_t number, const kv::Reply& reply) {
     Piece& piece = pieces_[number - delivered_];
     if (reply.kind == kv::Reply::Kind::Error) {
         piece.content = std::unexpected(file::failure_in(reply));
-    } else if (auto content = content_in(reply, piece)) {
+        return deliver();
+    }
+    if (!key_ || piece.bytes < kLongCipherBytes)
+        return on_content(number, content_in(reply, piece, key_));
+    port::compute(
+        files_.shard(), [reply, piece, key = key_] { return content_in(reply, piece, key); },
+        [self = anchor_.weak(), number](std::optional<Bytes> content) {
+            if (self.get()) self.get()->on_content(number, std::move(content));
+        });
+}
+
+void Download::Stream::on_content(uint64_t number, std::optional<Bytes> content) {
+    Piece& piece = pieces_[number - delivered_];
+    if (content) {
         piece.content = std::move(*content);
     } else {
         piece.content = std::unexpected(file::failure_of(file::Refusal::Damaged));

@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/blob_calls.h"
+#include "port/compute.h"
 
 namespace asterias::edge {
 namespace {
@@ -53,7 +54,8 @@ private:
     void advance();
     void open();
     void renew();
-    void send_chunk();
+    void seal_chunk();
+    void send_chunk(chunk::ChunkAddress place, size_t bytes, Bytes sealed);
     void release(size_t bytes) {
         held_bytes_ -= bytes;
         files_.held_bytes -= bytes;
@@ -128,7 +130,7 @@ void Upload::Stream::advance() {
         if (!has_chunk()) break;
         if (blob_ == 0) return open();
         if (!files_.has_room(under_way_) && of_application_ >= kBytesOfApplication) return;
-        send_chunk();
+        seal_chunk();
     }
     const bool awaits_chunks = goal_ != Goal::Room && !MUTANT(edge_file_committed_before_chunks);
     if (!done_ || (!failure_ && awaits_chunks && under_way_ > 0)) return;
@@ -172,17 +174,30 @@ void Upload::Stream::renew() {
                 });
 }
 
-void Upload::Stream::send_chunk() {
+// The chunk counts as under way from here on, which also bounds the chunks that await encryption.
+void Upload::Stream::seal_chunk() {
     const chunk::ChunkAddress place{blob_, next_index_++, groups_};
     const size_t bytes = buffer_.size();
-    BytesBuilder content = std::exchange(buffer_, BytesBuilder());
-    if (key_) content = key_.encrypt({blob_, place.index * chunk::kChunkBytes}, content.view());
     ++under_way_;
     held_bytes_ += bytes;
     files_.held_bytes += bytes;
     of_application_ += bytes;
+    if (!key_)
+        return send_chunk(place, bytes, chunk::seal(place, std::exchange(buffer_, BytesBuilder())));
+    auto encrypt = [key = key_, place, plain = buffer_.take()] {
+        const DataKey::Position start{place.blob, place.index * chunk::kChunkBytes};
+        return chunk::seal(place, key.encrypt(start, plain.view()));
+    };
+    if (bytes < kLongCipherBytes) return send_chunk(place, bytes, encrypt());
+    port::compute(files_.shard(), std::move(encrypt),
+                  [self = anchor_.weak(), place, bytes](Bytes sealed) {
+                      if (self.get()) self.get()->send_chunk(place, bytes, std::move(sealed));
+                  });
+}
+
+void Upload::Stream::send_chunk(chunk::ChunkAddress place, size_t bytes, Bytes sealed) {
     files_.send_chunk(
-        chunk::put(place, chunk::seal(place, std::move(content))),
+        chunk::put(place, std::move(sealed)),
         {bytes, application_, [self = anchor_.weak()] { return self.get() != nullptr; }},
         [self = anchor_.weak(), bytes](const kv::Reply& reply) {
             Stream* stream = self.get();

@@ -3,6 +3,7 @@
 #include "core/users/users.h"
 #include "edge/s3/browser/form.h"
 #include "edge/s3/limits.def"
+#include "port/compute.h"
 
 namespace asterias::edge_s3 {
 namespace {
@@ -77,7 +78,7 @@ Served S3Call::run(s3::Operation operation, Served (*handler)(S3Call&)) {
                     (trust_ == Trust::Submitted && served.error().code == kStaleCode));
     if (is_unconfirmed && !exchange.is_gone()) {
         CO_TRY(co_await read_settings());
-        unread_ = Bytes::copy(replay_);
+        body_ = {{Bytes::copy(replay_)}, {}};
         denial_.reset();
         served = co_await attempt(handler);
     }
@@ -146,24 +147,62 @@ Checked<s3::Payload> S3Call::payload(s3::Payload::Options options) const {
     return s3::Payload::of(request, std::move(options));
 }
 
-port::Task<Checked<Bytes>> S3Call::read(s3::Payload& payload) {
-    while (true) {
-        if (unread_.empty() && form) {
-            unread_ = CO_TRY(co_await form->read());
-            if (unread_.empty()) co_return Bytes();
-        } else if (unread_.empty()) {
-            auto piece = co_await exchange.read();
-            if (!piece) co_return s3::fault(400, "IncompleteBody", piece.error().context);
-            if (piece->empty()) co_return Bytes();
-            if (trust_ != Trust::Current) replay_ += piece->view();
-            unread_ = std::move(*piece);
+Checked<> S3Call::Body::decode(s3::Payload& payload) {
+    // The slices of very short chunks would take more memory than their bytes.
+    constexpr size_t kPiecesMost = 256;
+    for (Bytes& piece : framed) {
+        while (!piece.empty() && content.size() < kPiecesMost) {
+            size_t at = 0;
+            const size_t size = TRY(payload.next(piece.view(), at)).size();
+            if (size > 0) content.push_back(piece.slice(at - size, size));
+            piece.remove_prefix(at);
         }
-        size_t at = 0;
-        const size_t size = CO_TRY(payload.next(unread_.view(), at)).size();
-        Bytes content = unread_.slice(at - size, size);
-        unread_ = at < unread_.size() ? unread_.suffix(at) : Bytes();
-        if (size > 0) co_return content;
     }
+    std::erase(framed, Bytes());
+    std::ranges::reverse(content);
+    return {};
+}
+
+Served S3Call::receive_body() {
+    if (form) {
+        Bytes piece = CO_TRY(co_await form->read());
+        if (!piece.empty()) body_.framed.push_back(std::move(piece));
+        co_return Checked<>();
+    }
+    auto first = co_await exchange.read();
+    if (!first) co_return s3::fault(400, "IncompleteBody", first.error().context);
+    if (first->empty()) co_return Checked<>();
+    body_.framed.push_back(std::move(*first));
+    exchange.read_arrived(body_.framed);
+    if (trust_ != Trust::Current)
+        for (const Bytes& piece : body_.framed)
+            replay_ += piece.view();
+    co_return Checked<>();
+}
+
+Served S3Call::decode_body(s3::Payload& payload) {
+    size_t bytes = 0;
+    for (const Bytes& piece : body_.framed)
+        bytes += piece.size();
+    if (bytes < kLongHashBytes) co_return body_.decode(payload);
+    auto decode = [body = std::move(body_), own = std::move(payload)]() mutable {
+        Checked<> outcome = body.decode(own);
+        return std::tuple(std::move(body), std::move(own), std::move(outcome));
+    };
+    Checked<> decoded;
+    std::tie(body_, payload, decoded) = co_await port::compute(files.shard(), std::move(decode));
+    co_return decoded;
+}
+
+port::Task<Checked<Bytes>> S3Call::read(s3::Payload& payload) {
+    while (body_.content.empty()) {
+        if (body_.framed.empty()) CO_TRY(co_await receive_body());
+        if (body_.framed.empty()) co_return Bytes();
+        CO_TRY(co_await decode_body(payload));
+    }
+    Bytes piece = std::move(body_.content.back());
+    body_.content.pop_back();
+    co_return piece;
 }
 
 port::Task<Checked<std::string>> S3Call::read_document(s3::Payload::Options options) {

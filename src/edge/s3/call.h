@@ -17,6 +17,9 @@ using s3::Action;
 using s3::Checked;
 using Served = port::Task<Checked<>>;
 
+// So many bytes are hashed on another thread.
+inline constexpr size_t kLongHashBytes = size_t{32} * 1024;
+
 // The parts that the calls of one door share.
 struct S3Parts {
     edge::Files& files;
@@ -98,6 +101,19 @@ public:
     edge::BucketSettings settings;  // of the request's bucket
 
 private:
+    // The part of the body that has arrived, and that read() has not yet returned.
+    struct Body {
+        std::vector<Bytes> framed;
+        std::vector<Bytes> content;  // has passed the payload; the next piece is the last
+
+        // Moves bytes from `framed` to `content`, which must be empty.
+        Checked<> decode(s3::Payload& payload);
+    };
+    // Leaves body_.framed empty at the end of the body.
+    Served receive_body();
+    // The payload must outlive the task.
+    Served decode_body(s3::Payload& payload);
+
     Checked<edge::User> user_of(const s3::Claim& claim, int64_t second);
     edge::User guest();
     Served attempt(Served (*handler)(S3Call&));
@@ -121,7 +137,7 @@ private:
     s3::Operation operation_{};
     bool is_guest_ = false, is_signed_ = false;
     std::optional<s3::SignatureChain> chain_;
-    Bytes unread_;
+    Body body_;
     size_t document_bytes_ = 0;
     enum class Trust : uint8_t { Current, Presumed, Submitted };
     Trust trust_ = Trust::Current;

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "edge/file/download.h"
 #include "edge/s3/versions.h"
+#include "port/compute.h"
 #include "proto/s3/browser/cors.h"
 #include "wire/json/json.h"
 
@@ -302,8 +303,15 @@ port::Task<Checked<s3::Payload::Summary>> pass_on(S3Call& call, const Source& so
         if (call.exchange.is_gone())
             co_return s3::fault(400, "RequestTimeout", "the client has left during the copy");
         Bytes piece = CO_TRY(checked(co_await download.read()));
-        md5.add(piece.view());
-        if (digest) digest->add(piece.view());
+        auto add = [piece, sums = std::pair(std::move(md5), std::move(digest))]() mutable {
+            sums.first.add(piece.view());
+            if (sums.second) sums.second->add(piece.view());
+            return std::move(sums);
+        };
+        if (piece.size() < kLongHashBytes)
+            std::tie(md5, digest) = add();
+        else
+            std::tie(md5, digest) = co_await port::compute(call.files.shard(), std::move(add));
         CO_TRY(checked(co_await upload.write(std::move(piece))));
     }
     s3::Payload::Summary summary{.bytes = range.length, .md5 = md5.finish()};

@@ -40,6 +40,8 @@ public:
     // client waits for it. A piece shares the read buffer, so copy small ones that are kept.
     // Errors: Closed, Corrupt (the framing is broken).
     virtual port::Task<Result<Bytes>> read() = 0;
+    // Appends the pieces that read() would return at once. The next ones are received meanwhile.
+    virtual void read_arrived(std::vector<Bytes>& pieces) = 0;
 
     // Adds a field to the response, whatever its status will be.
     virtual void add_field(std::string name, std::string value) = 0;

@@ -84,6 +84,7 @@ private:
     bool admit(const edge::User& user) override;
     void be_patient(Duration stall) override { request_.patience = stall; }
     port::Task<Result<Bytes>> read() override;
+    void read_arrived(std::vector<Bytes>& pieces) override;
     void add_field(std::string name, std::string value) override {
         request_.added_fields.emplace_back(std::move(name), std::move(value));
     }
@@ -282,6 +283,13 @@ port::Task<Result<Bytes>> Connection::read() {
     Bytes piece = std::move(r.pieces.front());
     r.pieces.pop_front();
     co_return piece;
+}
+
+void Connection::read_arrived(std::vector<Bytes>& pieces) {
+    std::ranges::move(request_.pieces, std::back_inserter(pieces));
+    request_.pieces.clear();
+    request_.ahead_bytes = 0;
+    if (!has_ended_ && !http_.has_read_body()) socket_->pause_reading(false);
 }
 
 void Connection::begin(int status, const http::Pairs& fields, uint64_t length) {

@@ -256,3 +256,20 @@ def test_a_put_that_would_store_other_bytes_than_meant_is_refused(node, s3, buck
         link.sendall((head + lines.format(bucket)).encode())
         assert int(answer.readline().split()[1]) == status
     assert content(s3, bucket, "k") == b"whole"
+
+
+@pytest.mark.parametrize("size", [1000, 3 * MIB])
+def test_only_a_large_body_is_hashed_on_another_thread(node, s3, bucket, size):
+    data, before = os.urandom(size), node.metric("asterias_loop_computations_total")
+    headers = {"x-amz-content-sha256": hashlib.sha256(data).hexdigest()}
+    assert send(node, "PUT", f"/{bucket}/k", data, headers)[0] == 200
+    assert (node.metric("asterias_loop_computations_total") > before) == (size > MIB)
+    assert send(node, "PUT", f"/{bucket}/k", data[::-1], headers)[0] == 400
+    assert s3.head_object(Bucket=bucket, Key="k")["ETag"] == f'"{hashlib.md5(data).hexdigest()}"'
+
+
+def test_a_long_body_of_tiny_chunks_keeps_its_order(node, s3, bucket):
+    data = os.urandom(100_000)
+    headers = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER"}
+    assert send(node, "PUT", f"/{bucket}/k", in_chunks(data, 3) + b"\r\n", headers)[0] == 200
+    assert content(s3, bucket, "k") == data
