@@ -393,3 +393,19 @@ def test_single_settings_are_changed_and_shown_with_the_defaults(wire):
     assert change(("cleanup.policy", 3, "delete")) == 0
     assert change(("cleanup.policy", 2, None)) == 42
     assert shown()["cleanup.policy"][0] == "compact"
+
+
+@pytest.mark.parametrize("acks", [-1, 0])
+def test_a_small_batch_does_not_overtake_one_that_another_thread_validates(node, wire, acks):
+    topic, before = wire.create(), node.metric("asterias_loop_computations_total")
+    assert wire.produce(topic, batch(b"first"))[0] == 0
+    sent = [random.randbytes(size).hex().encode() for size in 5 * (20_000, 10)]
+    requests = [produce_request(topic, batch(value, codec=1), acks=acks) for value in sent]
+    # With acks=0, the producer has left before its batches are validated.
+    with Wire(node) as producer:
+        producer.send(*requests)
+        for request in requests if acks else ():
+            producer.receive(request)
+    poll(lambda: wire.fetch(topic)[1] > len(sent), PATIENCE, "all batches")
+    assert values(wire.fetch(topic)[2]) == [b"first", *sent]
+    assert node.metric("asterias_loop_computations_total") == before + 5

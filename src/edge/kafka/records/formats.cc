@@ -1,5 +1,6 @@
 #include "edge/kafka/records/formats.h"
 
+#include "edge/kafka/limits.def"
 #include "edge/topic/topics.h"
 #include "proto/records/message_set.h"
 
@@ -33,16 +34,60 @@ size_t work_of_decoding(const records::Valid& batch) {
                                                        : batch.bytes.size();
 }
 
+// A rough estimate, without the checksum, which is too quick to gain from another thread. A message
+// set has no such header, and may have any codec.
+Duration time_of_validating(const Bytes& data) {
+    using enum records::Codec;
+    using std::chrono::nanoseconds;
+    const auto head = records::read_head(data.view());
+    const records::Codec codec = head ? head->codec : Gzip;
+    const nanoseconds of_kib(codec == None   ? 0
+                             : codec == Gzip ? 16'000
+                             : codec == Zstd ? 6000
+                                             : 2000);
+    constexpr nanoseconds kOfRecord(40);
+    return of_kib * std::ssize(data) / 1024 + kOfRecord * (head ? std::max(head->count, 0) : 0);
+}
+
 }  // namespace
 
-Result<records::Valid> accept_batch(const Exchange& exchange, const Bytes& data) {
-    if (exchange.version < kFirstProduceOfBatches && records::is_message_set(data.view()))
+BatchChecks::BatchChecks(const Exchange& exchange)
+    : version_(exchange.version), headers_max_(headers_max(exchange)) {}
+
+void BatchChecks::add(Bytes data) {
+    if (!is_long()) expected_ += time_of_validating(data);
+    batches_.push_back(std::move(data));
+}
+
+bool BatchChecks::is_long() const { return expected_ >= microseconds(100); }
+
+bool BatchChecks::has_step() const {
+    return results.size() < batches_.size() && examined_bytes_ <= kCheckedBytesMax;
+}
+
+size_t BatchChecks::step(size_t bytes_goal) {
+    const size_t before = examined_bytes_;
+    while (has_step() && examined_bytes_ - before < bytes_goal) {
+        const Bytes& data = batches_[results.size()];
+        if (const auto& valid = results.emplace_back(accept(data))) {
+            examined_bytes_ += valid->inflated_bytes;
+            continue;
+        }
+        const auto head = records::read_head(data.view());
+        const bool is_plain = head && head->codec == records::Codec::None;
+        examined_bytes_ += is_plain ? data.size() : records::kInflatedBytesMax;
+    }
+    return examined_bytes_ - before;
+}
+
+Result<records::Valid> BatchChecks::accept(const Bytes& data) const {
+    if (version_ < kFirstProduceOfBatches && records::is_message_set(data.view()))
         return records::from_message_set(data);
-    if (exchange.version < kFirstWithZstd)
+    if (version_ < kFirstWithZstd)
         if (const auto head = records::read_head(data.view());
             head && head->codec == records::Codec::Zstd)
             return fail(Errc::Unsupported, "zstd needs version 7 of Produce (Kafka 2.1)");
-    return records::validate(data, headers_max(exchange));
+    return records::validate(data, headers_max_);
 }
 
 void explain_refusals(const Exchange& exchange, const Slots& slots,

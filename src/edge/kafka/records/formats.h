@@ -9,9 +9,35 @@ namespace asterias::edge_kafka {
 // Earlier versions of Fetch return message sets instead of record batches.
 inline constexpr int16_t kFirstFetchOfBatches = 4;
 
-// Validates the data that a producer has sent for one partition, and converts old formats.
-// Errors: as for records::validate().
-Result<records::Valid> accept_batch(const Exchange& exchange, const Bytes& data);
+// Validates the batches of one request to produce, in steps, and converts old formats.
+// Threading: one owner, on any thread.
+class BatchChecks {
+public:
+    explicit BatchChecks(const Exchange& exchange);
+
+    // Adds the data that the producer has sent for one partition.
+    void add(Bytes data);
+    // Returns true if the headers of the batches promise enough work for another thread.
+    bool is_long() const;
+    // Returns false if all batches have a result, or kafka-inflated-bytes-max is passed.
+    bool has_step() const;
+    // Validates batches until `bytes_goal` bytes are examined. Returns their number, or an upper
+    // bound.
+    size_t step(size_t bytes_goal);
+
+    // In the order of add(). Errors: as for records::validate().
+    std::vector<Result<records::Valid>> results;
+
+private:
+    Result<records::Valid> accept(const Bytes& data) const;
+
+    const int16_t version_;
+    const size_t headers_max_;
+    std::vector<Bytes> batches_;
+    Duration expected_{};
+    size_t examined_bytes_ = 0;
+};
+
 // Names the bad records of refused batches, and replaces error codes that the client's version
 // lacks. `response` has one partition for each slot.
 void explain_refusals(const Exchange& exchange, const Slots& slots,

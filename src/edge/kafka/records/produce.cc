@@ -9,11 +9,13 @@
 #include "edge/kafka/records/slots.h"
 #include "edge/shared/gateway.h"
 #include "facet/rights/check.h"
+#include "port/compute.h"
 
 namespace asterias::edge_kafka {
 namespace {
 
-// All connections together validate about this many bytes in one turn of the event loop.
+// All connections together validate about this many bytes in one turn of the event loop. On
+// another thread, a request lets other work pass after as many.
 constexpr size_t kCheckedBytesOfTurn = 1024 * 1024;
 constexpr Duration kEarlierLook = milliseconds(5);
 
@@ -25,41 +27,47 @@ Fault fault_of_batch(const Error& error) {
             error.context};
 }
 
-// Validates one batch. Returns the number of bytes examined, or an upper bound.
-size_t check_batch(Exchange& exchange, const std::optional<std::string>& transaction, Slot& slot) {
+bool may_write(Exchange& exchange, const std::optional<std::string>& transaction,
+               const Slot& slot) {
     const auto head = records::read_head(slot.batches.bytes.view());
-    if (head && head->is_transactional &&
-        !(transaction && exchange.permits(Action::WriteTransaction, *transaction))) {
-        slot.fault = {Code::TransactionalIdAuthorizationFailed};
-        return 0;
-    }
-    auto valid = accept_batch(exchange, slot.batches.bytes);
-    if (valid) {
-        slot.batches = std::move(*valid);
-        return slot.batches.inflated_bytes;
-    }
-    slot.fault = fault_of_batch(valid.error());
-    return head && head->codec == records::Codec::None ? slot.bytes : records::kInflatedBytesMax;
+    return !head || !head->is_transactional ||
+           (transaction && exchange.permits(Action::WriteTransaction, *transaction));
 }
 
-// The references must outlive the task.
+// The connection's next request has not begun, so a wait here keeps the order of its batches. The
+// references must outlive the task.
 port::Task<> check_batches(Exchange& exchange, const std::optional<std::string>& transaction,
                            Slots& slots) {
     KafkaParts& parts = exchange.parts;
-    size_t checked = 0;
+    const auto checks = std::make_shared<BatchChecks>(exchange);
     for (Slot& slot : slots.all) {
-        if (!slot.fault && checked > kCheckedBytesMax)
+        if (!slot.fault && !may_write(exchange, transaction, slot))
+            slot.fault = {Code::TransactionalIdAuthorizationFailed};
+        if (!slot.fault) checks->add(slot.batches.bytes);
+    }
+    const auto long_step = [checks] { return checks->step(kCheckedBytesOfTurn); };
+    while (checks->has_step()) {
+        if (std::exchange(parts.checked_at, exchange.now()) != exchange.now())
+            parts.checked_bytes = 0;
+        // A second step shows that the estimate was too low.
+        if (checks->is_long() || !checks->results.empty())
+            co_await port::compute(parts.gateway.shard, long_step);
+        else if (parts.checked_bytes < kCheckedBytesOfTurn)
+            parts.checked_bytes += checks->step(kCheckedBytesOfTurn);
+        else
+            co_await port::sleep(parts.gateway.shard, microseconds(100));
+    }
+    auto next = checks->results.begin();
+    for (Slot& slot : slots.all) {
+        if (slot.fault) continue;
+        if (next == checks->results.end())
             slot.fault = {Code::NotLeaderOrFollower,
                           "the batches before this one decompress to more than 268435456 bytes "
                           "(kafka-inflated-bytes-max); send it again"};
-        if (slot.fault) continue;
-        while (parts.checked_at == exchange.now() && parts.checked_bytes >= kCheckedBytesOfTurn)
-            co_await port::sleep(parts.gateway.shard, microseconds(100));
-        if (std::exchange(parts.checked_at, exchange.now()) != exchange.now())
-            parts.checked_bytes = 0;
-        const size_t bytes = check_batch(exchange, transaction, slot);
-        parts.checked_bytes += bytes;
-        checked += bytes;
+        else if (Result<records::Valid>& valid = *next++)
+            slot.batches = std::move(*valid);
+        else
+            slot.fault = fault_of_batch(valid.error());
     }
 }
 
