@@ -182,7 +182,7 @@ Served get_object(S3Call& call) {
     file::Object object =
         CO_TRY(co_await find_version(call, Action::GetObject, Action::GetObjectVersion));
     const edge::Encryption encryption = CO_TRY(unlock(call, object));
-    const file::Entry entry = object.entry;
+    const file::Entry& entry = object.entry;
     http::Pairs fields = fields_of(object, request);
     confirm(encryption, fields);
     add_attribute_fields(call, object.attributes, fields);

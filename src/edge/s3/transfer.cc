@@ -30,10 +30,18 @@ Checked<std::string> customer_key_of(const S3Call& call, std::string_view prefix
 
 constexpr std::string_view kUserHeaderStart = "x-amz-meta-";
 
-// The spelling in a response, since some programs look these names up by case.
-constexpr std::string_view kKeptHeaders[] = {"Content-Type",     "Content-Encoding",
-                                             "Content-Language", "Content-Disposition",
-                                             "Cache-Control",    "Expires"};
+struct KeptHeader {
+    std::string_view shown;      // in a response, since some programs look these names up by case
+    std::string_view parameter;  // replaces the stored value in a response
+
+    std::string_view name() const { return parameter.substr(parameter.size() - shown.size()); }
+};
+constexpr KeptHeader kKeptHeaders[] = {{"Content-Type", "response-content-type"},
+                                       {"Content-Encoding", "response-content-encoding"},
+                                       {"Content-Language", "response-content-language"},
+                                       {"Content-Disposition", "response-content-disposition"},
+                                       {"Cache-Control", "response-cache-control"},
+                                       {"Expires", "response-expires"}};
 
 constexpr std::string_view kLabelHeaders[] = {file::kStorageClassHeader,
                                               "x-amz-website-redirect-location"};
@@ -170,11 +178,11 @@ std::optional<std::string_view> find_header(const Headers& headers, std::string_
 
 Headers headers_to_store(const s3::Request& request) {
     Headers headers;
-    for (const std::string_view shown : kKeptHeaders) {
-        std::string name = http::lower(shown);
+    for (const KeptHeader& kept : kKeptHeaders) {
+        const std::string_view name = kept.name();
         std::string value(request.header(name).value_or(""));
         if (name == "content-encoding") value = without_framing(value);
-        if (!value.empty()) headers.push_back({std::move(name), std::move(value)});
+        if (!value.empty()) headers.push_back({std::string(name), std::move(value)});
     }
     for (const auto& [name, value] : request.fields) {
         if (!name.starts_with(kUserHeaderStart)) continue;
@@ -198,17 +206,20 @@ void relabel(Headers& headers, const s3::Request& request) {
 }
 
 http::Pairs fields_of(const file::Object& object, const s3::Request& request) {
-    http::Pairs fields{{"ETag", in_quotes(object.entry.etag)},
-                       {"Last-Modified", http::date_of(object.entry.modified_ms / 1000)},
-                       {"Accept-Ranges", "bytes"},
-                       {"X-Content-Type-Options", "nosniff"}};
+    constexpr size_t kUsualFields = 8;
+    http::Pairs fields;
+    fields.reserve(kUsualFields);
+    fields.emplace_back("ETag", in_quotes(object.entry.etag));
+    fields.emplace_back("Last-Modified", http::date_of(object.entry.modified_ms / 1000));
+    fields.emplace_back("Accept-Ranges", "bytes");
+    fields.emplace_back("X-Content-Type-Options", "nosniff");
     const Headers& stored = object.manifest.headers;
-    for (const std::string_view shown : kKeptHeaders) {
-        const std::string name = http::lower(shown);
-        auto value = request.parameter("response-" + name);
+    for (const KeptHeader& kept : kKeptHeaders) {
+        const std::string_view name = kept.name();
+        auto value = request.parameter(kept.parameter);
         if (!value || value->empty()) value = find_header(stored, name);
         if (!value && name == "content-type") value = "binary/octet-stream";
-        if (value) fields.emplace_back(shown, *value);
+        if (value) fields.emplace_back(kept.shown, *value);
         // A stored page must not act on this port with the rights of its reader.
         if (name == "content-type" && s3::needs_sandbox(*value))
             fields.emplace_back("Content-Security-Policy", "sandbox");

@@ -1,7 +1,7 @@
 #include "edge/web/server.h"
 
-#include <deque>
 #include <utility>
+#include <vector>
 
 #include "edge/shared/connections.h"
 #include "edge/shared/drain.h"
@@ -60,9 +60,8 @@ private:
     // The state of one request.
     struct Request {
         http::Head head;
-        http::Pairs added_fields;  // of the response
-        std::deque<Bytes> pieces;
-        size_t ahead_bytes = 0;  // the bytes received for `pieces`, including framing
+        std::vector<Bytes> pieces;  // an empty deque would allocate for each request
+        size_t ahead_bytes = 0;     // the bytes received for `pieces`, including framing
         std::optional<Error> broken;
         std::optional<edge::User> user;
         Duration patience{};
@@ -86,12 +85,16 @@ private:
     port::Task<Result<Bytes>> read() override;
     void read_arrived(std::vector<Bytes>& pieces) override;
     void add_field(std::string name, std::string value) override {
-        request_.added_fields.emplace_back(std::move(name), std::move(value));
+        put_field(added_fields_, name, value);
     }
     void begin(int status, const http::Pairs& fields, uint64_t length) override;
     port::Task<bool> write(Bytes piece) override;
     void respond(int status, const http::Pairs& fields, std::string_view body) override;
 
+    static void put_field(std::string& head, std::string_view name, std::string_view value) {
+        if (http::is_token(name) && http::is_header_value(value))
+            http::put_header(head, name, value);
+    }
     void take_head(const Bytes& available, size_t& at);
     void take_body(const Bytes& available, size_t& at);
     void refuse(http::Refusal refusal);
@@ -109,6 +112,7 @@ private:
     const std::function<void()> destroy_;
     http::ServerConnection http_;
     Request request_;
+    std::string added_fields_;  // lines for the head of the next response
     edge::Seat seat_;
     port::Signal progress_;
     edge::Timer next_turn_{parts_.shard};
@@ -121,6 +125,7 @@ private:
 namespace {
 
 constexpr size_t kAheadBytes = size_t{256} * 1024, kAheadPieces = 256, kRequestsOfTurn = 32;
+constexpr size_t kUsualHeadBytes = 511;
 
 class Server final : public edge::Door {
 public:
@@ -281,7 +286,7 @@ port::Task<Result<Bytes>> Connection::read() {
     }
     if (has_ended_) co_return fail(Errc::Closed, "the connection has ended");
     Bytes piece = std::move(r.pieces.front());
-    r.pieces.pop_front();
+    r.pieces.erase(r.pieces.begin());
     co_return piece;
 }
 
@@ -299,12 +304,12 @@ void Connection::begin(int status, const http::Pairs& fields, uint64_t length) {
     // Some S3 clients misread the next response if "100 Continue" is omitted for an empty body.
     if (http_.expects_continue()) http_.close();
     std::string head;
+    head.reserve(kUsualHeadBytes);
     http::put_status(head, status, http::reason_of(status));
     http::put_header(head, "Date", http::date_of(parts_.shard.clock().wall().millis() / 1000));
-    for (const http::Pairs* some : {&std::as_const(request_.added_fields), &fields})
-        for (const auto& [name, value] : *some)
-            if (http::is_token(name) && http::is_header_value(value))
-                http::put_header(head, name, value);
+    head += added_fields_;
+    for (const auto& [name, value] : fields)
+        put_field(head, name, value);
     http_.begin_response(socket_->out(), head, status,
                          http::has_body(status) ? std::optional(length) : std::nullopt);
 }
@@ -340,6 +345,7 @@ port::Task<> Connection::run() {
     co_await wait_for_room(http_.closes() || has_input_ended_ ? 0 : port::kLowOutputMark);
     is_serving_ = false;
     request_ = {};
+    added_fields_.clear();
     if (has_ended_) co_return destroy_();
     if (http_.closes() || has_input_ended_) co_return end();
     since_ = now();

@@ -20,6 +20,21 @@ constexpr std::array<bool, 256> kTokenBytes = [] {
     return all;
 }();
 
+constexpr std::array<bool, 256> kValueBytes = [] {
+    std::array<bool, 256> all{};
+    for (size_t c = 0; c < all.size(); ++c)
+        all[c] = c == '\t' || (c >= 0x20 && c != 0x7F);
+    return all;
+}();
+
+// Nearly all texts pass, so an early exit would only cost a branch for each byte.
+bool consists_of(std::string_view text, const std::array<bool, 256>& allowed) {
+    bool passes = true;
+    for (const char c : text)
+        passes &= allowed[static_cast<uint8_t>(c)];
+    return passes;
+}
+
 std::unexpected<Refusal> refuse(int code, std::string_view why) {
     return std::unexpected(Refusal{code, why});
 }
@@ -233,15 +248,9 @@ bool BodyPieces::take_line(std::string_view line) {
     return size.has_value();
 }
 
-bool is_token(std::string_view text) {
-    return !text.empty() &&
-           std::ranges::all_of(text, [](char c) { return kTokenBytes[static_cast<uint8_t>(c)]; });
-}
+bool is_token(std::string_view text) { return !text.empty() && consists_of(text, kTokenBytes); }
 
-bool is_header_value(std::string_view text) {
-    return std::ranges::none_of(
-        text, [](char c) { return (c != '\t' && static_cast<uint8_t>(c) < 0x20) || c == 0x7F; });
-}
+bool is_header_value(std::string_view text) { return consists_of(text, kValueBytes); }
 
 bool is_origin_target(std::string_view target) {
     return target.starts_with('/') && std::ranges::none_of(target, [](char c) {

@@ -161,13 +161,19 @@ std::string date_of(int64_t unix_seconds) {
     const auto day = chrono::floor<chrono::days>(moment);
     const chrono::year_month_day date(day);
     const chrono::hh_mm_ss of_day(moment - day);
-    const auto two = [](int64_t n) { return (n < 10 ? "0" : "") + std::to_string(n); };
-    std::string out(kDays.substr(size_t{3} * chrono::weekday(day).c_encoding(), 3));
-    out.append(", ").append(two(static_cast<unsigned>(date.day()))).append(" ");
-    out.append(kMonths.substr(size_t{3} * (static_cast<unsigned>(date.month()) - 1), 3));
-    out.append(" ").append(std::to_string(static_cast<int>(date.year()))).append(" ");
-    out.append(two(of_day.hours().count())).append(":").append(two(of_day.minutes().count()));
-    return out.append(":").append(two(of_day.seconds().count())).append(" GMT");
+    std::string out = "Www, DD Mmm YYYY hh:mm:ss GMT";
+    const auto put_two = [&out](size_t at, int64_t number) {
+        out[at] = static_cast<char>('0' + number / 10);
+        out[at + 1] = static_cast<char>('0' + number % 10);
+    };
+    kDays.copy(&out[0], 3, size_t{3} * chrono::weekday(day).c_encoding());
+    put_two(5, static_cast<unsigned>(date.day()));
+    kMonths.copy(&out[8], 3, size_t{3} * (static_cast<unsigned>(date.month()) - 1));
+    put_two(17, of_day.hours().count());
+    put_two(20, of_day.minutes().count());
+    put_two(23, of_day.seconds().count());
+    out.replace(12, 4, std::to_string(static_cast<int>(date.year())));
+    return out;
 }
 
 std::optional<int64_t> parse_date(std::string_view text) {

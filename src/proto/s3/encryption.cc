@@ -24,11 +24,11 @@ Checked<> check_sse_algorithm(std::string_view algorithm) {
 }  // namespace
 
 Checked<std::string> customer_key_in(const Request& request, std::string_view prefix) {
-    const std::string start(prefix);
-    const std::string_view algorithm = request.header(start + "algorithm").value_or(""),
-                           text = request.header(start + "key").value_or(""),
-                           md5 = request.header(start + "key-md5").value_or("");
+    const std::string_view algorithm = request.header(prefix, "algorithm").value_or(""),
+                           text = request.header(prefix, "key").value_or(""),
+                           md5 = request.header(prefix, "key-md5").value_or("");
     if (algorithm.empty() && text.empty() && md5.empty()) return std::string();
+    const std::string start(prefix);
     if (algorithm.empty() || text.empty() || md5.empty())
         return invalid("SSE-C needs the three headers " + start + "algorithm, -key and -key-MD5");
     if (algorithm != "AES256")

@@ -2,7 +2,6 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <utility>
 #include <zlib.h>
 
@@ -31,10 +30,12 @@ constexpr const AlgorithmRow& row_of(Algorithm algorithm) {
     return kAlgorithms[std::to_underlying(algorithm)];
 }
 
+// OpenSSL takes longer to find an algorithm than to hash a short text, so each is found once.
 const EVP_MD* hash_of(Algorithm algorithm) {
-    return algorithm == Algorithm::Md5    ? EVP_md5()
-           : algorithm == Algorithm::Sha1 ? EVP_sha1()
-                                          : EVP_sha256();
+    static const EVP_MD* const kMd5 = EVP_MD_fetch(nullptr, "MD5", nullptr);
+    static const EVP_MD* const kSha1 = EVP_MD_fetch(nullptr, "SHA1", nullptr);
+    static const EVP_MD* const kSha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+    return algorithm == Algorithm::Md5 ? kMd5 : algorithm == Algorithm::Sha1 ? kSha1 : kSha256;
 }
 
 // Multiplies two polynomials modulo the CRC polynomial. The highest bit is the constant term.
@@ -118,13 +119,21 @@ std::string digest_of(Algorithm algorithm, std::string_view bytes) {
     return digest.finish();
 }
 
+// RFC 2104. OpenSSL's HMAC() searches for its algorithms in each call, and a signature needs five.
 std::string hmac(Algorithm algorithm, std::string_view key, std::string_view text) {
-    std::string out(bytes_of(algorithm), '\0');
-    const uint8_t* made = HMAC(hash_of(algorithm), key.data(), static_cast<int>(key.size()),
-                               reinterpret_cast<const uint8_t*>(text.data()), text.size(),
-                               reinterpret_cast<uint8_t*>(out.data()), nullptr);
-    CHECK(made, "OpenSSL has the hash");
-    return out;
+    constexpr size_t kBlockBytes = 64;  // of all three hashes
+    if (key.size() > kBlockBytes) return hmac(algorithm, digest_of(algorithm, key), text);
+    Digest digest(algorithm);
+    const auto keyed = [&](char pad, std::string_view message) {
+        char block[kBlockBytes] = {};
+        key.copy(block, kBlockBytes);
+        for (char& c : block)
+            c ^= pad;
+        digest.add({block, kBlockBytes});
+        digest.add(message);
+        return digest.finish();
+    };
+    return keyed(0x5C, keyed(0x36, text));
 }
 
 // Appending n bytes multiplies the first CRC by x to the power of 8n.

@@ -108,7 +108,7 @@ constexpr std::string_view kBucketSubresources[] = {"abac",
                                                     "website"};
 
 bool is_chosen(const Route& route, const Request& request) {
-    for (std::string_view selectors = route.selector; !selectors.empty();)
+    for (std::string_view selectors = route.selector; !selectors.empty() && !request.query.empty();)
         if (request.parameter(http::cut(selectors, " "))) return true;
     return route.selector.empty();
 }
@@ -240,6 +240,15 @@ std::optional<std::string_view> Request::header(std::string_view lower) const {
     return value_in(fields, lower);
 }
 
+std::optional<std::string_view> Request::header(std::string_view prefix,
+                                                std::string_view rest) const {
+    for (const auto& [given, value] : fields)
+        if (given.size() == prefix.size() + rest.size() && given.starts_with(prefix) &&
+            given.ends_with(rest))
+            return value;
+    return std::nullopt;
+}
+
 std::optional<std::string_view> Request::parameter(std::string_view wanted) const {
     return value_in(query, wanted);
 }
@@ -345,9 +354,7 @@ std::vector<std::string_view> tags_in(std::string_view header) {
 
 Precondition precondition_of(const Request& request, std::string_view prefix, std::string_view tag,
                              int64_t modified_second) {
-    const auto header = [&](const char* name) {
-        return request.header(std::string(prefix) + name);
-    };
+    const auto header = [&](std::string_view name) { return request.header(prefix, name); };
     const auto names_it = [tag](std::string_view list) {
         return std::ranges::any_of(
             tags_in(list), [tag](std::string_view one) { return one == "*" || one == tag; });

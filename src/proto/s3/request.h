@@ -47,6 +47,8 @@ struct Request {
     http::Pairs form_signature{};  // the fields that sign a form, with names in lower case
 
     std::optional<std::string_view> header(std::string_view lower) const;
+    // Returns the header whose name is the two texts in a row.
+    std::optional<std::string_view> header(std::string_view prefix, std::string_view rest) const;
     std::optional<std::string_view> parameter(std::string_view wanted) const;
     std::string text(std::string_view wanted) const {
         return std::string(parameter(wanted).value_or(""));

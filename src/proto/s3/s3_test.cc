@@ -39,6 +39,18 @@ TEST(S3Digest, HasTheCheckValuesOfTheCatalogue) {
     EXPECT_EQ(of(Algorithm::Md5), "25f9e794323b453885f5181f1b624d0b");
 }
 
+// The values are those of Python's module hmac.
+TEST(S3Digest, AnHmacTakesKeysOfAnyLength) {
+    const auto of = [](Algorithm a, size_t key_bytes) {
+        return to_hex(hmac(a, std::string(key_bytes, 'k'), "text")).substr(0, 16);
+    };
+    EXPECT_EQ(of(Algorithm::Sha256, 0), "0611b704abab473f");
+    EXPECT_EQ(of(Algorithm::Sha256, 64), "0414bb1d8c0c4556");
+    EXPECT_EQ(of(Algorithm::Sha256, 65), "5b69580123e3d7e7");
+    EXPECT_EQ(of(Algorithm::Sha1, 64), "79ff55fa698f97a7");
+    EXPECT_EQ(of(Algorithm::Sha1, 65), "23cdc442dba98c88");
+}
+
 TEST(S3Digest, JoinsTheCrcsOfPartsAtEveryCut) {
     std::string text;
     for (int i = 0; i < 100; ++i)

@@ -145,6 +145,7 @@ http::Pairs cors_fields(const CorsRule& rule, const CorsQuestion& question) {
 }
 
 Checked<> check_overrides(const Request& request, bool has_user) {
+    if (request.query.empty()) return {};
     for (const char* name :
          {"response-cache-control", "response-content-disposition", "response-content-encoding",
           "response-content-language", "response-content-type", "response-expires"}) {
