@@ -28,7 +28,13 @@ bool HeldLease::is_lost_by(const kv::Reply& reply) {
     return true;
 }
 
+void HeldLease::renew_after(Duration pause) {
+    renewal_.start(std::max(pause, Duration::zero()),
+                   [this] { owner_.has_sessions() ? renew() : owner_.release(); });
+}
+
 void HeldLease::renew() {
+    if (is_held_) renew_after(terms_.time / kRenewalsOfLease);
     owner_.send_renewal(is_held_,
                         [self = anchor_.weak(), sent = expiry_.now()](const kv::Reply& reply) {
                             if (self.get()) self.get()->on_renewed(reply, sent);
@@ -39,14 +45,15 @@ void HeldLease::on_renewed(const kv::Reply& reply, Instant sent) {
     if (is_lost_by(reply)) return;
     const bool has_failed = is_error(reply);
     last_error_ = has_failed ? reply.text.str() : "";
-    renewal_.start(has_failed ? kRenewAgain : terms_.time / kRenewalsOfLease,
-                   [this] { owner_.has_sessions() ? renew() : owner_.release(); });
-    if (has_failed) return;
-    expire_at(sent + terms_.time);
-    if (!std::exchange(is_held_, true)) owner_.on_held(reply);
+    if (has_failed) return renew_after(kRenewAgain);
+    expire_at(std::max(end_, sent + terms_.time));
+    if (std::exchange(is_held_, true)) return;
+    renew_after(sent + terms_.time / kRenewalsOfLease - expiry_.now());
+    owner_.on_held(reply);
 }
 
 void HeldLease::expire_at(Instant end) {
+    end_ = end;
     expiry_.start(end, [this] {
         owner_.lose(terms_.if_silent + (last_error_.empty() ? "" : ". Last error: " + last_error_));
     });

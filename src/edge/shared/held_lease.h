@@ -1,5 +1,6 @@
 // edge/shared/held_lease.h: keeps the lease under which a door holds sessions in the store.
-// 1. It is renewed after a sixth of its time, and sooner after an error.
+// 1. It is renewed after a sixth of its time, and sooner after an error. A renewal does not wait
+//    for the answer to the last one, so a busy leader may take up to five sixths of the time.
 // 2. Its time counts from the sending of a renewal, so it ends here before it ends in the store.
 // 3. Time in which this node stands still does not count, because the leader may have stood still,
 //    too. The renewal that is then overdue finds out whether the store has ended the lease.
@@ -76,12 +77,14 @@ public:
 
 private:
     void renew();
+    void renew_after(Duration pause);
     void on_renewed(const kv::Reply& reply, Instant sent);
     void expire_at(Instant end);
 
     Owner& owner_;
     const Terms terms_;
     bool is_held_ = false;
+    Instant end_;  // by the clock of expiry_
     std::string last_error_;
     Timer renewal_;
     AwakeTimer expiry_;

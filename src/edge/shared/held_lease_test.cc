@@ -1,5 +1,7 @@
 #include "edge/shared/held_lease.h"
 
+#include <deque>
+
 #include <gtest/gtest.h>
 
 #include "runtime/sim/tiny_shard.h"
@@ -13,7 +15,8 @@ struct HeldLeaseTest : testing::Test, HeldLease::Owner {
 
     void send_renewal(bool is_held, HeldLease::Replied replied) override {
         note(is_held ? "renew" : "hold");
-        waiting = std::move(replied);
+        waiting.push_back(std::move(replied));
+        if (is_held && usual_delay) answer(*usual_delay, kv::Reply::number(1));
     }
     bool has_sessions() const override { return is_needed; }
     void release() override { lose("released"); }
@@ -27,7 +30,11 @@ struct HeldLeaseTest : testing::Test, HeldLease::Owner {
         story += what + "@" + std::to_string((shard.now() - start) / milliseconds(1)) + " ";
     }
     void answer(Duration delay, const kv::Reply& reply) {
-        shard.after(delay, [this, reply] { std::exchange(waiting, {})(reply); });
+        shard.after(delay, [this, reply] {
+            auto oldest = std::move(waiting.front());
+            waiting.pop_front();
+            oldest(reply);
+        });
     }
     std::string whole_story() {
         while (shard.step()) {
@@ -39,15 +46,32 @@ struct HeldLeaseTest : testing::Test, HeldLease::Owner {
     const Instant start = shard.now();
     std::string story;
     bool is_needed = true;
-    HeldLease::Replied waiting;
+    std::deque<HeldLease::Replied> waiting;
+    std::optional<Duration> usual_delay;  // if set, each renewal is answered after this time
     std::optional<HeldLease> lease;
 };
 
 TEST_F(HeldLeaseTest, ItsTimeCountsFromTheSendingAndALateReplyIsIgnored) {
-    answer(seconds(1), kv::Reply::number(1));
+    answer(milliseconds(500), kv::Reply::number(1));
     answer(seconds(5), kv::Reply::number(1));
     answer(seconds(9), kv::Reply::number(1));
-    EXPECT_EQ(whole_story(), "hold@0 held@1000 renew@2000 renew@6000 silent@8000 ");
+    EXPECT_EQ(whole_story(),
+              "hold@0 held@500 renew@1000 renew@2000 renew@3000 renew@4000 "
+              "renew@5000 renew@6000 renew@7000 silent@7000 ");
+}
+
+TEST_F(HeldLeaseTest, ItSurvivesALeaderThatAnswersEveryRenewalLate) {
+    usual_delay = milliseconds(4900);
+    answer(milliseconds(500), kv::Reply::number(1));
+    shard.after(milliseconds(29'500), [this] { is_needed = false; });
+    EXPECT_TRUE(whole_story().ends_with("released@30000 ")) << story;
+}
+
+TEST_F(HeldLeaseTest, AnOvertakenAnswerDoesNotShortenIt) {
+    answer(milliseconds(500), kv::Reply::number(1));
+    shard.after(milliseconds(2500), [this] { waiting.back()(kv::Reply::number(1)); });
+    answer(milliseconds(2600), kv::Reply::number(1));
+    EXPECT_TRUE(whole_story().ends_with("silent@8000 ")) << story;
 }
 
 TEST_F(HeldLeaseTest, AnErrorIsRetriedSoonAndNamedAtTheEnd) {
@@ -56,23 +80,23 @@ TEST_F(HeldLeaseTest, AnErrorIsRetriedSoonAndNamedAtTheEnd) {
 }
 
 TEST_F(HeldLeaseTest, ALeaseThatTheStoreHasEndedIsLostAtOnce) {
-    answer(seconds(1), kv::Reply::number(1));
-    answer(seconds(3), kv::Reply::nil());
-    EXPECT_EQ(whole_story(), "hold@0 held@1000 renew@2000 ended@3000 ");
+    answer(milliseconds(500), kv::Reply::number(1));
+    answer(milliseconds(1500), kv::Reply::nil());
+    EXPECT_EQ(whole_story(), "hold@0 held@500 renew@1000 ended@1500 ");
 }
 
 TEST_F(HeldLeaseTest, AStandstillDoesNotCountAndTheStoreDecidesBehindIt) {
-    answer(seconds(1), kv::Reply::number(1));
-    shard.after(milliseconds(1700), [this] { shard.stand_still(seconds(30)); });
-    answer(seconds(32), kv::Reply::number(1));
-    answer(seconds(34), kv::Reply::nil());
-    EXPECT_EQ(whole_story(), "hold@0 held@1000 renew@31700 renew@33000 ended@34000 ");
+    answer(milliseconds(500), kv::Reply::number(1));
+    shard.after(milliseconds(700), [this] { shard.stand_still(seconds(30)); });
+    answer(seconds(31), kv::Reply::number(1));
+    answer(seconds(32), kv::Reply::nil());
+    EXPECT_EQ(whole_story(), "hold@0 held@500 renew@30700 renew@31700 ended@32000 ");
 }
 
 TEST_F(HeldLeaseTest, WithoutSessionsItIsReleased) {
     is_needed = false;
-    answer(seconds(1), kv::Reply::number(1));
-    EXPECT_EQ(whole_story(), "hold@0 held@1000 released@2000 ");
+    answer(milliseconds(500), kv::Reply::number(1));
+    EXPECT_EQ(whole_story(), "hold@0 held@500 released@1000 ");
 }
 
 }  // namespace asterias::edge::held_lease_test
