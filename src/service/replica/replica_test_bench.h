@@ -195,6 +195,7 @@ public:
     SnapshotSlots* receiving = nullptr;                  // likewise
     size_t cache_bytes = 0;                              // likewise
     catalogue::Settings chosen;                          // for the keyspace
+    Neighbours neighbours;
     std::optional<BulkWindow> bulk_window;
     void become_bulk() {
         bulk_window.emplace(1024 * 1024);
@@ -241,6 +242,7 @@ public:
         parts.log_retained_bytes_max = log_retained_bytes_max;
         parts.snapshot_pace.piece_bytes = 1024;
         parts.stall_patience = stall_patience;
+        parts.neighbours = &neighbours;
         parts.sending = sending;
         parts.receiving = receiving;
         parts.bulk_window = bulk_window ? &*bulk_window : nullptr;

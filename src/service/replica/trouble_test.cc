@@ -264,6 +264,27 @@ TEST(Trouble, AWriteWaitsForABusyEngineAndIsNotToldOfAFullDisk) {
     EXPECT_EQ(b.await(2).kind, Kind::Done);
 }
 
+TEST(Trouble, AtABusyEngineAGroupGivesWayToOneThatHasWaitedLonger) {
+    constexpr GroupId kOther{99};
+    for (const bool is_other_served : {true, false}) {
+        Bench b(1);
+        const Instant early = b.shard->now();
+        b.run_for(seconds(1));
+        b.engine->is_busy = true;
+        ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::Done);
+        b.run_for(seconds(1));
+        EXPECT_FALSE(b.neighbours.gives_way_at_engine(kOther, early, b.shard->now()));
+        b.engine->is_busy = false;
+        const size_t writes = b.engine->writes;
+        b.run_for(milliseconds(200));
+        EXPECT_EQ(b.engine->writes, writes);
+        if (is_other_served) b.neighbours.stop_waiting_for_engine(kOther);
+        b.run_for(is_other_served ? milliseconds(100) : Neighbours::kActiveTime);
+        EXPECT_GT(b.engine->writes, writes);
+        EXPECT_FALSE(b.neighbours.gives_way_at_engine(kOther, b.shard->now(), b.shard->now()));
+    }
+}
+
 // What was applied and the engine did not take is seen all the same. (One of several gives up its
 // lead to one that has space.)
 TEST(Trouble, ReadsOfALeaderThatIsAloneGoOnWhileItsEngineIsFull) {

@@ -373,6 +373,8 @@ bool Applier::note_written(const Result<port::EngineSeq>& written, const Unwritt
     if (stalled && !engine_stalled_) stalled_since_ = group_.now();
     engine_stalled_ = stalled;
     engine_busy_ = stalled && written.error().context == port::kEngineBusy;
+    if (!engine_busy_ && group_.parts.neighbours)
+        group_.parts.neighbours->stop_waiting_for_engine(group_.id());
     // A refused batch was copied for nothing.
     next_engine_try_ = group_.now() + kEngineRetry * (1 + what.bytes / kEngineRetryBytes);
     if (stalled) return false;
@@ -395,6 +397,9 @@ bool Applier::write_to_engine() {
     if (installing_) return false;
     const Instant now = group_.now();
     if (engine_stalled_ && now < next_engine_try_) return false;
+    if (engine_stalled_ && engine_busy_ && group_.parts.neighbours &&
+        group_.parts.neighbours->gives_way_at_engine(group_.id(), stalled_since_, now))
+        return false;
     if (unwritten_.complete < unwritten_.through || !indexes_.empty()) complete_unwritten();
     // A full engine refuses it fifty times a second: it is sorted again only when it has doubled.
     if (unwritten_.batch.ops().size() >= 2 * unwritten_.sorted) {

@@ -93,12 +93,33 @@ public:
         return now < (keyspace == last_.keyspace ? before_ : last_).until;
     }
 
+    // A busy engine may take only one large batch after each flush. Without an order, the same
+    // groups would always come first. So a group that it has refused at `since` asks here before
+    // each new attempt, and gets true while another group has waited much longer.
+    bool gives_way_at_engine(GroupId group, Instant since, Instant now) {
+        refused_[group] = {since, now + kActiveTime};
+        for (auto one = refused_.begin(); one != refused_.end();) {
+            const bool has_left = one->second.until <= now;
+            if (!has_left && one->second.since + kMuchLonger < since) return true;
+            one = has_left ? refused_.erase(one) : std::next(one);
+        }
+        return false;
+    }
+    void stop_waiting_for_engine(GroupId group) { refused_.erase(group); }
+
 private:
+    // In a strict order, many groups would each wait for the next tick of the one before.
+    static constexpr Duration kMuchLonger = milliseconds(100);
+
+    struct Refused {
+        Instant since, until;  // a group that no longer asks loses its place
+    };
     struct Writer {
         KeyspaceId keyspace;
         Instant until;
     };
     Writer last_, before_;  // two different keyspaces
+    std::map<GroupId, Refused> refused_;
 };
 
 // Bounds the bytes that the bulk groups of a shard have proposed and not yet committed. Each
