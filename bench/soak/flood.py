@@ -56,13 +56,16 @@ class Bystander:
             surely(node, "TOPIC.DELETE", name)
         return times
 
+    def claim_quick_sets(self, flood: str, delay_ms_max: int) -> None:
+        with self.claims.claim(f"{flood} add at most {delay_ms_max} ms to 99 % of SETs"):
+            delay = self.p99_ms(self.seconds) - self.usual_ms
+            expect(delay <= delay_ms_max, f"they delay them by {delay:.0f} ms")
+
     def claim_little_delay(self, flood: str, delay_ms_max: int = DELAY_MS_MAX) -> None:
         """Call it while the flood runs. It takes `seconds`."""
         with self.claims.claim(f"beside {flood}, a topic is created in {CREATION_SECONDS_MAX} s"):
             with disk_limit(self.cluster), beside(self.create_topics) as (creating,):
-                with self.claims.claim(f"{flood} add at most {delay_ms_max} ms to 99 % of SETs"):
-                    delay = self.p99_ms(self.seconds) - self.usual_ms
-                    expect(delay <= delay_ms_max, f"they delay them by {delay:.0f} ms")
+                self.claim_quick_sets(flood, delay_ms_max)
             times = sorted(creating.result())
             half, worst = 1e3 * times[len(times) // 2], 1e3 * times[-1]
             print(f"  {len(times)} topics: median {half:.0f} ms, worst {worst:.0f} ms", flush=True)
