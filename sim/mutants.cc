@@ -37,6 +37,8 @@ constexpr Planted kPlanted[] = {
     {"replica_ack_before_commit", "hunt"},
     {"replica_overlay_survives_leadership", "hunt"},
     {"replica_purge_early", "hunt"},
+    {"replica_run_not_deduplicated", "hunt"},
+    {"replica_run_overtakes_lane", "lanes"},
     {"replica_stream_overtaken", "lanes"},
     {"kv_lower_token_accepted", "locks"},
     {"catalogue_marks_left_behind", "locks"},

@@ -53,6 +53,10 @@ Sizes draw_sizes(Prng& prng) {
     s.command_timeout = milliseconds(prng.between(800, 3000));
     s.sync_latency_max = microseconds(prng.chance(0.5) ? 1500 : prng.between(1500, 30'000));
     s.faults_from_birth = prng.chance(0.2);
+    // Runs are cut by their gateway and by the end of an entry, so a new leader may have a part.
+    Prng cuts(Prng(prng).next());
+    if (cuts.chance(0.3)) s.run_commands_max = cuts.between(2, 8);
+    if (cuts.chance(0.3)) s.round_commands_max = cuts.between(2, 8);
     return s;
 }
 

@@ -44,6 +44,7 @@ struct Sizes {
     uint64_t slice_bytes = 8 * 1024;
     uint64_t flush_bytes = 128 * 1024;  // journal bytes above which the engine is asked to flush
     uint64_t compact_entries = 1000;
+    size_t run_commands_max = 256, round_commands_max = SIZE_MAX;
     uint64_t log_retained_bytes = 64 * 1024 * 1024;
     replica::SnapshotPace snapshot_pace{};
     Duration change_timeout = seconds(10);

@@ -109,6 +109,8 @@ node::Options RaftProcess::options() const {
     o.journal_segment_bytes = sizes.segment_bytes;
     o.journal_slice_bytes = sizes.slice_bytes;
     o.journal_flush_bytes = sizes.flush_bytes;
+    o.router.run_commands_max = sizes.run_commands_max;
+    o.round_commands_max = sizes.round_commands_max;
     o.compact_entries = sizes.compact_entries;
     o.log_retained_bytes_max = sizes.log_retained_bytes;
     // None, one that evicts all the time, and one that holds everything.

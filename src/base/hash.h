@@ -19,6 +19,8 @@ inline uint64_t stable_hash(std::string_view bytes) {
         h = (h ^ word) * kFactor;
         h ^= h >> 32;
     };
+    const bool has_word = bytes.size() >= 8;
+#pragma nounroll
     while (bytes.size() >= 8) {
         uint64_t word;
         std::memcpy(&word, bytes.data(), 8);
@@ -26,7 +28,12 @@ inline uint64_t stable_hash(std::string_view bytes) {
         bytes.remove_prefix(8);
     }
     uint64_t rest = 0;
-    if (!bytes.empty()) std::memcpy(&rest, bytes.data(), bytes.size());
+    if (has_word && !bytes.empty()) {  // a copy of a fixed size needs no call
+        std::memcpy(&rest, bytes.data() + bytes.size() - 8, 8);
+        rest >>= 64 - 8 * bytes.size();
+    } else if (!bytes.empty()) {
+        std::memcpy(&rest, bytes.data(), bytes.size());
+    }
     mix(rest);
     mix(h >> 29);
     return h;

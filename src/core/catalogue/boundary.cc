@@ -209,7 +209,7 @@ bool Boundary::fences(std::string_view user_key) const {
 }
 
 bool Boundary::withholds(const kv::Command& command) const {
-    return refuses(command) || (restoring && !command.for_group());
+    return restoring ? !command.for_group() : refuses(command);
 }
 
 bool Boundary::refuses(const kv::Command& command) const {

@@ -1,3 +1,3 @@
-module(COLD boundary changes nodes pause restore sizing words
+module(COLD changes nodes pause restore sizing words
        DEPS base wire core/dial core/store
        TEST_DEPS facet/all)

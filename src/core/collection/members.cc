@@ -54,8 +54,10 @@ double score_of(const Bytes& value) {
 
 Bytes position(double score, std::string_view member) {
     BytesBuilder out(kScoreBytes + member.size());
-    append_big_endian(out, sortable(score), kScoreBytes);
-    out.append(member);
+    char* const at = reinterpret_cast<char*>(out.extend(kScoreBytes + member.size()));
+    const uint64_t big_end = std::byteswap(sortable(score));
+    std::memcpy(at, &big_end, kScoreBytes);
+    std::copy_n(member.data(), member.size(), at + kScoreBytes);
     return out.take();
 }
 
@@ -93,7 +95,15 @@ wire::Reader Members::rest_in(const Record& record) {
 }
 
 Bytes Members::key_at(uint64_t place, std::string_view name) const {
-    return collection_.key(Space::Elements, big_endian(place, kPlaceBytes), name);
+    const auto big_end =
+        std::bit_cast<std::array<char, 8>>(std::byteswap(place << (64 - kPlaceBits)));
+    return collection_.key(Space::Elements, {big_end.data(), kPlaceBytes}, name);
+}
+
+const Bytes& Members::key_of(std::string_view name) const {
+    if (last_key_.empty() || last_key_.view().substr(kNameAt) != name)
+        last_key_ = key_at(place_of(name), name);
+    return last_key_;
 }
 
 uint64_t Members::place_of(std::string_view name) { return stable_hash(name) >> (64 - kPlaceBits); }
@@ -154,7 +164,7 @@ std::optional<Bytes> Members::get(std::string_view name) const {
 bool Members::put(const Bytes& name, Bytes value) {
     if (collection_.is_spread()) {
         CHECK(!leftovers_, "a sorted set knows whether a member is new");
-        Bytes key = key_of(name.view());
+        Bytes key = key_at(place_of(name.view()), name.view());
         const auto old = collection_.elements().get(key);
         if (old != value) collection_.elements().put(std::move(key), std::move(value));
         size_ += !old;

@@ -85,7 +85,7 @@ public:
     void store(std::string_view rest = {});
 
 private:
-    Bytes key_of(std::string_view name) const { return key_at(place_of(name), name); }
+    const Bytes& key_of(std::string_view name) const;  // until the next call
     Bytes key_at(uint64_t place, std::string_view name = {}) const;
     // All members of a spread collection lie from the first key to before the end.
     Bytes first_key() const { return collection_.key(Space::Elements, {"\0", 1}); }
@@ -116,6 +116,7 @@ private:
     uint64_t leftovers_ = 0;
     uint64_t swept_ = 0;  // the cursor at which sweep() goes on
     Bytes rest_;
+    mutable Bytes last_key_;  // a command often reads a member and then writes it
 };
 
 template <typename Visit>

@@ -31,15 +31,17 @@ uint64_t word_at(const void* bytes) {
 // the child's key on, which may go beyond that key, and may answer false if it cannot tell.
 struct SoughtKey {
     explicit SoughtKey(std::string_view text) : key(text) {
-        std::array<char, sizeof head> padded{};
-        key.copy(padded.data(), padded.size());
-        head = word_at(padded.data());
+        if (key.size() >= sizeof head)
+            head = word_at(key.data());
+        else
+            for (size_t i = 0; i < key.size(); ++i)
+                head |= uint64_t{static_cast<uint8_t>(key[i])} << (56 - 8 * i);
     }
     bool reaches(std::string_view first, uint64_t) const { return !is_less(key, first); }
     bool surely_reaches(uint64_t word, uint64_t) const { return word < head; }
 
     std::string_view key;
-    uint64_t head;
+    uint64_t head = 0;  // zeros complete a short key
 };
 struct SoughtPlace {
     bool reaches(std::string_view, uint64_t first) const { return place >= first; }
@@ -66,12 +68,14 @@ bool take_short_varint(const uint8_t*& at, uint64_t& number) {
 struct ChildPlace {
     size_t number, offset;  // in its node
     uint64_t before;        // elements of the whole order
+    bool is_exact = false;
 };
 
 // Returns a child that is not behind the sought one. It checks the bounds once for each child, so
 // it stops before the last bytes of the node, and at a long number or key.
 template <typename Sought>
-ChildPlace skip_children(const Bytes& node, uint64_t before, const Sought& sought) {
+ChildPlace skip_children(std::string_view text, uint64_t before, const Sought& sought) {
+    const std::span node(reinterpret_cast<const uint8_t*>(text.data()), text.size());
     constexpr size_t kReadMost = 2 * kShortVarintBytes + 1 + sizeof(uint64_t);
     ChildPlace reached{0, 0, before};
     for (ChildPlace next = reached; next.offset + kReadMost <= node.size();) {
@@ -108,31 +112,49 @@ Bytes Counts::key_of(uint64_t node) const {
     return collection_.key(Space::Counts, Varint(node).view());
 }
 
-inline Counts::Child Counts::take_child(std::string_view& record) {
+[[gnu::always_inline]] inline Counts::Child Counts::take_child(std::string_view& record) {
     const uint64_t elements = take_varint(record), node = take_varint(record);
     return {elements, node, take_text(record)};
 }
 
-template <typename Sought>
-Counts::Stretch Counts::descend(Sought sought) {
+Counts::Node& Counts::open(uint64_t number) {
+    Node& node = nodes_[number];
+    if (!node.stored.empty()) return node;
+    node.key = key_of(number);
+    node.stored = records_.get(node.key).value_or(Bytes());
+    CHECK(!node.stored.empty(), "a node that its parent names is stored");
+    return node;
+}
+
+void Counts::index(Node& node) {
+    const std::string_view text = node.text();
+    node.starts.reserve(kChildrenMost);
+    for (std::string_view left = text; !left.empty();) {
+        const size_t offset = text.size() - left.size();
+        node.starts.push_back({SoughtKey(take_child(left).first).head, offset});
+    }
+}
+
+// `skip` returns a child of a node that is not behind the sought one.
+template <typename Sought, typename Skip>
+Counts::Found Counts::descend(const Sought& sought, Skip skip) {
     CHECK(shape.levels <= kLevelsMost, "a tree is as high as its elements need");
     path_.resize(shape.levels);
     std::string_view from, to;
     uint64_t before = 0;
     Child child{};
     for (Step& step : path_) {
-        if (step.key.empty() || step.node != child.node) step.key = key_of(child.node);
-        step.node = child.node;
-        step.record = records_.get(step.key).value_or(Bytes());
-        CHECK(!step.record.empty(), "a node that its parent names is stored");
-        const ChildPlace start = skip_children(step.record, before, sought);
-        std::string_view left = step.record.view().substr(start.offset);
+        if (!step.node || step.number != child.node) step.node = &open(child.node);
+        step.number = child.node;
+        const std::string_view text = step.node->text();
+        const ChildPlace start = skip(*step.node, before);
+        std::string_view left = text.substr(start.offset);
         size_t taken = start.number, taken_at = start.offset;
         before = start.before;
         for (child = take_child(left); !left.empty(); ++taken) {
-            const size_t next_at = step.record.size() - left.size();
+            const size_t next_at = text.size() - left.size();
             const Child next = take_child(left);
-            if (!sought.reaches(next.first, before + child.elements)) {
+            if (start.is_exact || !sought.reaches(next.first, before + child.elements)) {
                 to = next.first;
                 break;
             }
@@ -145,12 +167,55 @@ Counts::Stretch Counts::descend(Sought sought) {
         step.taken_at = taken_at;
         step.elements = child.elements;
     }
-    return {std::string(from), std::string(to), before, child.elements};
+    return {from, to, before, child.elements};
 }
 
-Counts::Stretch Counts::find(std::string_view key) { return descend(SoughtKey(key)); }
+Counts::Stretch Counts::find(std::string_view key) {
+    const SoughtKey sought(key);
+    return descend(sought,
+                   [&](const Node& node, uint64_t before) {
+                       return skip_children(node.text(), before, sought);
+                   })
+        .copy();
+}
 
-Counts::Stretch Counts::find(uint64_t place) { return descend(SoughtPlace{place}); }
+Counts::Stretch Counts::find(uint64_t place) {
+    const SoughtPlace sought{place};
+    return descend(sought,
+                   [&](const Node& node, uint64_t before) {
+                       return skip_children(node.text(), before, sought);
+                   })
+        .copy();
+}
+
+bool Counts::adjust(std::string_view key, int change) {
+    constexpr unsigned kUnindexedSearches = 4;  // which cost about as much as the index
+    const SoughtKey sought(key);
+    const Found found = descend(sought, [&](Node& node, uint64_t) {
+        if (++node.searches <= kUnindexedSearches) return skip_children(node.text(), 0, sought);
+        if (node.starts.empty()) index(node);
+        const auto is_reached = [&](const Start& start) {
+            if (start.head != sought.head) return start.head < sought.head;
+            std::string_view child = node.text().substr(start.offset);
+            return sought.reaches(take_child(child).first, 0);
+        };
+        const auto second = node.starts.begin() + 1;
+        const size_t number = std::partition_point(second, node.starts.end(), is_reached) - second;
+        return ChildPlace{number, node.starts[number].offset, 0, true};
+    });
+    const uint64_t elements = found.elements + change;
+    if (found.from.empty() || found.to.empty() || elements == 0 || elements > kStretchMost)
+        return false;
+    recount(path_.size(), elements);
+    return true;
+}
+
+void Counts::flush() {
+    for (auto& [number, node] : nodes_)
+        if (!node.changed.empty()) records_.put(std::move(node.key), node.changed.take());
+    nodes_.clear();
+    path_.clear();
+}
 
 // Writes the children into that node, and into new ones if they are too many. Returns the nodes.
 std::vector<Counts::Child> Counts::store(std::span<const Child> children, uint64_t node) {
@@ -182,16 +247,22 @@ void Counts::recount(size_t levels, uint64_t elements) {
     if (levels == 0) return;
     const uint64_t change = elements - path_[levels - 1].elements;  // wraps if they become fewer
     for (const Step& step : std::span(path_).first(levels)) {
-        std::string_view rest = step.record.view().substr(step.taken_at);
+        Node& node = *step.node;
+        const std::string_view text = node.text();
+        if (!node.changed.empty() && (step.elements + change) / 128 == step.elements / 128) {
+            node.changed.data()[step.taken_at] += static_cast<uint8_t>(change);  // the lowest digit
+            continue;
+        }
+        std::string_view rest = text.substr(step.taken_at);
         take_varint(rest);
         const Varint number(step.elements + change);
         const size_t bytes = step.taken_at + number.view().size() + rest.size();
+        if (bytes != text.size()) node.starts.clear();
         BytesBuilder out(bytes);
-        char* at = reinterpret_cast<char*>(out.extend(bytes));
-        at = std::copy_n(step.record.view().data(), step.taken_at, at);
-        at = std::copy_n(number.view().data(), number.view().size(), at);
-        std::copy_n(rest.data(), rest.size(), at);
-        records_.put(step.key, out.take());
+        out.append(text.substr(0, step.taken_at));
+        out.append(number.view());
+        out.append(rest);
+        node.changed = std::move(out);
     }
 }
 
@@ -201,18 +272,23 @@ void Counts::replace(std::span<const Stretch> stretches) {
     made.reserve(stretches.size());
     for (const Stretch& stretch : stretches)
         made.push_back({stretch.elements, 0, stretch.from});
+    std::map<uint64_t, Node> replaced;  // the keys of the children lie in their texts
     for (size_t level = path_.size(); level-- > 0;) {
-        const Step& step = path_[level];
+        Step& step = path_[level];
+        step.node = nullptr;
+        CHECK(std::ranges::count(path_, step.number, &Step::number) == 1,
+              "no node is its own descendant");
+        const Node& node = replaced.insert(nodes_.extract(step.number)).position->second;
         children.clear();
         children.reserve(kChildrenMost + 1);
-        for (std::string_view left = step.record.view(); !left.empty();) {
+        for (std::string_view left = node.text(); !left.empty();) {
             CHECK(children.size() < kChildrenMost, "a full node is divided");
             children.push_back(take_child(left));
         }
         const auto old = children.begin() + static_cast<std::ptrdiff_t>(step.taken);
         if (!made.empty()) made.front().first = old->first;
         children.insert(children.erase(old), made.begin(), made.end());
-        made = store(children, step.node);
+        made = store(children, step.number);
         if (made.size() == 1) return recount(level, made[0].elements);
     }
     if (made.empty()) shape.levels = 0;
@@ -247,7 +323,8 @@ std::optional<RankIndex::Bounds> RankIndex::bounds_in(Space space, wire::Reader 
 }
 
 // A shorter bound holds, too.
-void RankIndex::write(wire::Writer& out) const {
+void RankIndex::write(wire::Writer& out) {
+    counts_.flush();
     out.varint(size_)
         .u8(static_cast<uint8_t>(counts_.shape.levels))
         .varint(counts_.shape.last_node);
@@ -271,6 +348,15 @@ RankIndex::End* RankIndex::end_at(std::string_view subkey) {
 void RankIndex::settle() {
     if (first_.change) recount(counts_.find(""), std::exchange(first_.change, 0));
     if (last_.change) recount(counts_.find(UINT64_MAX), std::exchange(last_.change, 0));
+}
+
+// Counts the change of one element, if that needs no more than new numbers.
+bool RankIndex::adjusts_inside(std::string_view subkey, int change) {
+    if (counts_.shape.levels == 0 || !is_less(subkey, high_) || !is_less(low_, subkey) ||
+        is_less(subkey, first_.bound) || (!last_.bound.empty() && !is_less(subkey, last_.bound)))
+        return false;
+    settle();
+    return counts_.adjust(subkey, change);
 }
 
 // Called before the elements change.
@@ -315,6 +401,10 @@ void RankIndex::divide(const std::vector<Pair>& elements) {
 }
 
 void RankIndex::insert(std::string_view subkey, Bytes value) {
+    if (adjusts_inside(subkey, 1)) {
+        ++size_;
+        return replace(subkey, std::move(value));
+    }
     End* end = end_at(subkey);
     Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(subkey);
     if (size_ == 0 || subkey < low_) low_ = subkey;
@@ -339,7 +429,11 @@ void RankIndex::fill(const std::vector<Pair>& elements) {
 }
 
 void RankIndex::erase(std::string_view subkey) {
-    const Pair element{Bytes::copy(subkey), {}};
+    if (size_ > 0 && adjusts_inside(subkey, -1)) {
+        --size_;
+        return collection_.elements().remove(key_of(subkey));
+    }
+    const Pair element{Bytes::literal(subkey), {}};  // no slice of it is kept
     erase(std::span(&element, 1));
 }
 

@@ -7,6 +7,7 @@
 // are summed up in the record of the key, and reach the counts a few dozen at a time.
 #pragma once
 
+#include <map>
 #include <span>
 
 #include "core/collection/collection.h"
@@ -23,6 +24,7 @@ namespace asterias::kv {
 // 2. The first child of a node begins where the node does, whatever key it has.
 // 3. A child is removed when it is empty. Children are never merged.
 // 4. A node is decoded only if it gains or loses a child. Other changes replace one number in it.
+// 5. A node is read once, and its changed numbers stay in this object until flush().
 class Counts {
 public:
     // The keys from `from` to before `to`. An empty one is no bound.
@@ -40,11 +42,15 @@ public:
 
     // Without levels, these find an empty stretch over everything.
     Stretch find(std::string_view key);
+    // Adds 1 or -1 to the stretch of the key. Returns false, and changes nothing, if that stretch
+    // is the first or the last, or would become empty or too long.
+    bool adjust(std::string_view key, int change);
     // A place behind all elements lies in the last stretch.
     Stretch find(uint64_t place);
     // Puts these, of which `from` and `elements` count, in place of the stretch that was found
     // last.
     void replace(std::span<const Stretch> stretches);
+    void flush();
 
     Shape shape;  // its owner stores it
 
@@ -53,22 +59,42 @@ private:
         uint64_t elements, node;
         std::string_view first;
     };
+    struct Found {  // a Stretch whose keys lie in the nodes
+        std::string_view from, to;
+        uint64_t before, elements;
+        Stretch copy() const { return {std::string(from), std::string(to), before, elements}; }
+    };
+    struct Start {      // of a child in its node
+        uint64_t head;  // the first bytes of the child's key
+        size_t offset;
+    };
+    struct Node {
+        Bytes key, stored;
+        BytesBuilder changed;
+        std::vector<Start> starts;  // made when adjust() has searched the node a few times
+        unsigned searches = 0;
+
+        std::string_view text() const { return changed.empty() ? stored.view() : changed.view(); }
+    };
     struct Step {
-        uint64_t node = 0;
-        Bytes key, record;
+        uint64_t number = 0;
+        Node* node = nullptr;
         size_t taken = 0;       // the number of the child on the path
         size_t taken_at = 0;    // where that child begins in the record
         uint64_t elements = 0;  // of that child
     };
     static Child take_child(std::string_view& record);
-    template <typename Sought>
-    Stretch descend(Sought sought);
+    static void index(Node& node);
+    Node& open(uint64_t number);
+    template <typename Sought, typename Skip>
+    Found descend(const Sought& sought, Skip skip);
     void recount(size_t levels, uint64_t elements);
     std::vector<Child> store(std::span<const Child> children, uint64_t node);
     Bytes key_of(uint64_t node) const;
 
     const Collection& collection_;
     Layer& records_;
+    std::map<uint64_t, Node> nodes_;
     std::vector<Step> path_;  // from the root
 };
 
@@ -76,7 +102,8 @@ class RankIndex {
 public:
     // `in`: what write() wrote, or nothing if the index is empty. The elements lie in `space`.
     RankIndex(Collection& collection, Space space, wire::Reader& in);
-    void write(wire::Writer& out) const;
+    // Also stores the changes of the counts.
+    void write(wire::Writer& out);
 
     // No element in `space` has a subkey before `low`, or at or behind `high`.
     struct Bounds {
@@ -127,6 +154,7 @@ private:
     Bytes key_of(std::string_view subkey) const { return collection_.key(space_, subkey); }
     End* end_at(std::string_view subkey);
     void settle();
+    bool adjusts_inside(std::string_view subkey, int change);
     Counts::Stretch stretch_at(std::string_view subkey);
     // The stretch that was found last has so many elements more.
     void recount(Counts::Stretch stretch, int64_t change);

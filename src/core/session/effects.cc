@@ -1,11 +1,20 @@
 #include "core/session/effects.h"
 
+#include <algorithm>
+
 namespace asterias::session {
 namespace {
 constexpr uint8_t kFormat = 2;
-}
 
-Bytes encode(const Effects& effects) {
+// Reads the length of a list. A wrong length must not allocate much.
+uint64_t read_count(wire::Reader& in, auto& list) {
+    const uint64_t count = in.varint();
+    list.reserve(std::min<uint64_t>({count, in.remaining(), 4096}));
+    return count;
+}
+}  // namespace
+
+[[gnu::flatten]] Bytes encode(const Effects& effects) {
     size_t bytes = 64;
     for (const auto& s : effects.sessions)
         bytes += 32 + s.results.size() * 8;
@@ -25,7 +34,7 @@ Bytes encode(const Effects& effects) {
     out.varint(effects.writes.size());
     for (const auto& w : effects.writes)
         if (w.until.empty())
-            out.bytes(w.key).bytes(w.record);
+            out.bytes(w.key.view()).bytes(w.record.view());
         else
             out.bytes(Bytes()).bytes(w.key).bytes(w.until);
     return out.take();
@@ -42,17 +51,14 @@ asterias::Result<Effects> decode_effects(const Bytes& payload) {
     for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
         Advance a{
             {NodeId(in.varint()), Incarnation(in.varint()), ShardId(in.varint())}, in.varint(), {}};
-        for (uint64_t k = in.varint(); k > 0 && in.ok(); --k) {
-            Result r;
-            r.sequence = in.varint();
-            r.reply = kv::decode_reply(in);
-            a.results.push_back(std::move(r));
+        for (uint64_t k = read_count(in, a.results); k > 0 && in.ok(); --k) {
+            const uint64_t sequence = in.varint();
+            a.results.emplace_back(sequence, kv::decode_reply(in));
         }
         e.sessions.push_back(std::move(a));
     }
-    for (uint64_t n = in.varint(); n > 0 && in.ok(); --n) {
-        kv::Write w;
-        w.key = in.bytes();
+    for (uint64_t n = read_count(in, e.writes); n > 0 && in.ok(); --n) {
+        kv::Write& w = e.writes.emplace_back(in.bytes());
         if (w.key.empty()) {
             w.key = in.bytes();
             w.until = in.bytes();
@@ -60,7 +66,6 @@ asterias::Result<Effects> decode_effects(const Bytes& payload) {
         } else {
             w.record = in.bytes();
         }
-        e.writes.push_back(std::move(w));
     }
     if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "effects payload");
     return e;

@@ -69,10 +69,10 @@ bool Table::apply(const Advance& advance) {
     }
     // What its gateway gave up is as good as evaluated: it will not be.
     if (w.low_water > 0) w.highest = std::max(w.highest, w.low_water - 1);
-    while (!w.results.empty() && w.results.front().sequence < w.low_water) {
-        w.reply_bytes -= w.results.front().reply.content_bytes();
-        w.results.pop_front();
-    }
+    const auto kept = position(w.results, w.low_water);
+    for (auto old = w.results.cbegin(); old != kept; ++old)
+        w.reply_bytes -= old->reply.content_bytes();
+    w.results.erase(w.results.cbegin(), kept);
     return true;
 }
 

@@ -12,12 +12,18 @@
 namespace asterias::kv {
 
 bool parse_integer(std::string_view text, int64_t& out) {
-    if (text.empty() || text.size() > 20) return false;
-    const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), out);
-    if (ec != std::errc{} || end != text.data() + text.size()) return false;
-    const bool negative = text[0] == '-';
+    const bool negative = text.starts_with('-');
     const std::string_view digits = text.substr(negative);
-    return digits == "0" ? !negative : digits[0] != '0';
+    if (digits.empty() || digits.size() > 19 || (digits[0] == '0' && text.size() > 1)) return false;
+    uint64_t value = 0;  // 19 digits cannot overflow it
+    for (const char c : digits) {
+        const auto digit = static_cast<unsigned>(c - '0');
+        if (digit > 9) return false;
+        value = value * 10 + digit;
+    }
+    if (value - negative > INT64_MAX) return false;
+    out = static_cast<int64_t>(negative ? -value : value);
+    return true;
 }
 
 bool parse_float(std::string_view text, long double& out) {

@@ -1,6 +1,7 @@
 #include "core/store/record.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "base/big_endian.h"
 #include "wire/reader.h"
@@ -30,12 +31,14 @@ constexpr SpaceRow kSpaces[] = {{Space::Counts, By::Database},   {Space::Data, B
                                 {Space::Scripts, By::Keyspace},  {Space::Tracked, By::Keyspace},
                                 {Space::Deadlines, By::Group}};
 
-inline Bytes make_key(Space space, uint64_t number, int number_bytes, std::string_view rest) {
+[[gnu::always_inline]] inline Bytes make_key(Space space, uint64_t number, int number_bytes,
+                                             std::string_view rest) {
     BytesBuilder out(1 + 8 + rest.size());
-    uint8_t* const head = out.extend(1 + number_bytes);
+    uint8_t* const head = out.extend(1 + number_bytes + rest.size());
     head[0] = static_cast<uint8_t>(space);
-    write_big_endian(head + 1, number, number_bytes);
-    out.append(rest);
+    const uint64_t big_end = std::byteswap(number << (64 - 8 * number_bytes));
+    std::memcpy(head + 1, &big_end, sizeof big_end);
+    std::copy_n(rest.data(), rest.size(), reinterpret_cast<char*>(head) + 1 + number_bytes);
     return out.take();
 }
 
@@ -182,19 +185,27 @@ uint64_t encoded_bytes(const Record& record) {
 Bytes encode(const Record& record) { return encode(record, {}); }
 
 Bytes encode(const Record& record, std::initializer_list<std::string_view> more) {
-    size_t bytes = kRecordHeadBytes + record.value.size();
+    size_t bytes = encoded_bytes(record) - record.before - record.behind;
     for (const std::string_view part : more)
         bytes += part.size();
-    wire::Writer out(bytes);
+    BytesBuilder out(bytes);
+    char* at = reinterpret_cast<char*>(out.extend(bytes));
+    const auto add = [&at](auto number) {
+        std::memcpy(at, &number, sizeof number);
+        at += sizeof number;
+    };
     const int flags = (record.expiry_ms ? kHasExpiry : 0) | (record.in_pieces ? kInPieces : 0) |
                       (record.fields_due_ms ? kHasFieldsDue : 0);
-    out.u8(kFormat).u8(static_cast<uint8_t>(flags)).u8(static_cast<uint8_t>(record.type));
-    out.u64(record.commit_time.value).u64(record.version.value);
-    if (record.expiry_ms) out.u64(static_cast<uint64_t>(record.expiry_ms));
-    if (record.fields_due_ms) out.u64(static_cast<uint64_t>(record.fields_due_ms));
-    out.raw(record.value.view());
+    add(kFormat);
+    add(static_cast<uint8_t>(flags));
+    add(record.type);
+    add(record.commit_time.value);
+    add(record.version.value);
+    if (record.expiry_ms) add(record.expiry_ms);
+    if (record.fields_due_ms) add(record.fields_due_ms);
+    at = std::copy_n(record.value.view().data(), record.value.size(), at);
     for (const std::string_view part : more)
-        out.raw(part);
+        at = std::copy_n(part.data(), part.size(), at);
     return out.take();
 }
 
@@ -229,7 +240,7 @@ Excerpt excerpt(std::string_view bytes, Part part) {
     return {out.take(), from, size - from - taken};
 }
 
-Result<Record> decode_record(const Excerpt& part) {
+[[gnu::flatten]] Result<Record> decode_record(const Excerpt& part) {
     Result<Record> record = decode_record(part.bytes);
     if (record) {
         record->before = part.before;

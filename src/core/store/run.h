@@ -17,6 +17,8 @@ struct Allowance {
 inline constexpr std::string_view kWrongType =
     "WRONGTYPE Operation against a key holding the wrong kind of value";
 
+class Streak;
+
 class Run {
 public:
     // `keyspace` is that of the whole; what is passed by reference outlives it. `elements`: those
@@ -73,6 +75,7 @@ public:
     Layer& elements;
     std::vector<Write> writes;  // of the records of keys, and ranges
     std::vector<std::pair<size_t, std::string_view>> notices;
+    Streak* streak = nullptr;  // core/collection/streak.h; a command may ignore it
 
 private:
     bool is_released() const;

@@ -22,6 +22,7 @@ std::optional<Bytes> Layer::get_bytes(const Bytes& key, ByteRange part) {
 }
 
 std::optional<Bytes> Layer::get(const Bytes& key) {
+    if (size() == 0) return under_.get(key);
     const auto it = changes_.find(key);
     if (it != changes_.end()) return it->second.empty() ? std::nullopt : std::optional(it->second);
     const auto behind = removed_.upper_bound(key);

@@ -151,7 +151,7 @@ void Replies::begin(std::unique_ptr<edge::Steps> steps, Show show) {
 
 void Replies::complete(uint32_t tag, kv::Reply&& reply, const execute::Listing* listing) {
     const uint64_t slot = first_ + (tag - static_cast<uint32_t>(first_));
-    Slot& s = at(slot);
+    Slot& s = slot == first_ ? slots_.front() : at(slot);
     sent_bytes_ -= std::exchange(s.sent_bytes, 0);
     reply_bytes_ = std::max(reply.content_bytes(), reply_bytes_ - reply_bytes_ / 8);
     if (s.pending) {
@@ -182,7 +182,8 @@ void Replies::wake(uint64_t slot) {
 
 Chain& Replies::out_for(const Slot& slot) {
     if (!slot.silent) return client_.connection->out();
-    return nowhere_ = {};
+    nowhere_.clear();
+    return nowhere_;
 }
 
 resp::ReplyWriter Replies::writer(const Slot& slot) {
@@ -202,7 +203,7 @@ void Replies::write_ready() {
             if (!slot.ready) break;
         } else if (slot.raw.empty()) {
             resp::ReplyWriter out = writer(slot);
-            write_reply(out, slot.reply, slot.show);
+            [[clang::always_inline]] write_reply(out, slot.reply, slot.show);
         } else {
             release(slot.raw.size());
             out_for(slot).append(slot.raw);
@@ -220,7 +221,8 @@ void Replies::write_ready() {
         client_.connection->close_after_flush();
         return client_.end();
     }
-    intake.regulate();
+    // The next answer of the store calls this again, and Session::on_data() checks for itself.
+    if (intake.paused() || empty() || !slots_.front().sent_bytes) intake.regulate();
 }
 
 void Pushes::release() {

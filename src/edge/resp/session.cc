@@ -86,7 +86,7 @@ void Session::keep_rate() {
     });
 }
 
-void Session::run(resp::Request&& request) {
+[[gnu::always_inline]] inline void Session::run(resp::Request&& request) {
     is_counted_ = false;
     gateway.metrics.commands.add();
     gateway.recorder.count_request();
@@ -119,7 +119,8 @@ void Session::run(resp::Request&& request) {
         if (spec.id == CommandId::Exec) transaction_.discard();
         return transaction_.refuse(*error);
     }
-    if (!is_paused(spec, request)) return perform(spec, std::move(request));
+    if (!is_paused(spec, request)) [[clang::always_inline]]
+        return perform(spec, std::move(request));
     if (gateway.command_budget.refuses()) return reject(request, execute::kBusyMemory);
     intake.hold(Hold::Pause);
     postponed.keep(spec, request);
@@ -179,7 +180,8 @@ void Session::perform(const resp::CommandSpec& spec, resp::Request&& request) {
     notes.end(gateway.recorder.errors() != errors);
 }
 
-void Session::dispatch(const resp::CommandSpec& spec, resp::Request&& request) {
+[[gnu::always_inline]] inline void Session::dispatch(const resp::CommandSpec& spec,
+                                                     resp::Request&& request) {
     if (is_of_asterias(gateway, spec, request)) [[unlikely]]
         knows_asterias = true;
     if (transaction_.queues(spec)) return transaction_.queue(spec, request);

@@ -1,6 +1,7 @@
 #include "edge/shared/client.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "core/store/fence.h"
 #include "edge/shared/cluster/wait_command.h"
@@ -21,24 +22,9 @@ constexpr Duration kInfoTimeout = seconds(1);
 constexpr std::string_view kTakesNoChoice =
     "ERR ASTERIAS.WITH works only for commands that name their keys";
 
-// The facts about a command that its completion callback needs, packed into one machine word.
-struct Sent {
-    uint32_t tag;
-    uint32_t bytes : 31;
-    uint32_t is_write : 1;
-};
-
 bool has_facet(const kv::Command& command) {
     const auto is_of_facet = [](const kv::Command& one) { return one.facet != kv::Facet::None; };
     return is_of_facet(command) || std::ranges::any_of(command.batch, is_of_facet);
-}
-
-// The share is free again before the client receives the outcome, and looks whether it may go on.
-execute::Completion within_share(Shares::Part part, execute::Completion done) {
-    return [held = std::move(part), then = std::move(done)](execute::Outcome outcome) mutable {
-        held.release();
-        then(std::move(outcome));
-    };
 }
 
 }  // namespace
@@ -115,7 +101,7 @@ bool Client::fits_quota(const resp::CommandSpec& spec) const {
 }
 
 bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) {
-    if (spec.by == resp::CommandClass::Keyed)
+    if (spec.by == resp::CommandClass::Keyed) [[clang::always_inline]]
         start_on_keys(spec, request, nullptr);
     else if (spec.by == resp::CommandClass::Span)
         run_span(*this, spec, request);
@@ -168,7 +154,7 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     if (spec.depends_on_protocol()) [[unlikely]]
         command.number2 = details().protocol;
     if (identity) command.request = std::move(*identity);
-    command.fence = std::move(fence);
+    if (!fence.empty()) command.fence = std::move(fence);
     if (Feature* feature = gateway.feature_of(spec)) [[unlikely]]
         return feature->start(*this, spec, std::move(command), show);
     if (may_block(spec, command) && command.facet == kv::Facet::None &&
@@ -247,26 +233,43 @@ void Client::start_numbered(const resp::Request& request) {
     start_on_keys(*spec, inner, &identity);
 }
 
-// The completion callback captures only three machine words, so that it needs no allocation.
+// The facts about a command that its completion callback needs, packed into one machine word.
+struct Client::Sent {
+    uint32_t tag;
+    uint32_t bytes : 31;  // never 0
+    uint32_t is_write : 1;
+
+    // The callback of a command also receives the outcomes of its followers.
+    Sent or_follower(const execute::Outcome& outcome) const {
+        return outcome.follower ? std::bit_cast<Sent>(outcome.follower) : *this;
+    }
+};
+
 void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale) {
-    const Sent sent{tag, static_cast<uint32_t>(execute::bytes_of(command) + held),
-                    command.is_write()};
+    const size_t bytes = execute::bytes_of(command);
+    const Sent sent{tag, static_cast<uint32_t>(bytes + held), command.is_write()};
     // The command counts against the memory budget until answered, even if the client disconnects.
     gateway.command_budget.charge(sent.bytes);
     gateway.reply_budget.asked();
-    const bool info = command.op == kv::Op::Count && command.number == 1;
-    const Duration most = gateway.options.command_timeout;
+    if (user.application() != 0) gateway.shares.charge(user.application(), sent.bytes);
     // A read after an unanswered write must see that write, so it may not be stale.
-    execute::Demand demand{may_be_stale && !consistency.is_writing(),
-                           request_wish_ ? *request_wish_ : consistency.wish()};
+    may_be_stale = may_be_stale && !consistency.is_writing();
     consistency.on_sent(tag, sent.is_write);
-    const auto take_request = [&] {
-        return execute::Request{std::move(command), std::move(demand),
-                                info ? std::min(most, kInfoTimeout) : most, execute::StreamId(id)};
-    };
-    execute::Completion done = [owner = gateway.anchor.weak(), client = anchor.weak(),
-                                sent](execute::Outcome&& outcome) {
+    const bool may_follow = user.application() == submitted_as_ && !request_wish_ &&
+                            !consistency.has_choice() && gateway.held_streams == 0 &&
+                            !gateway.script_sources.holds_any();
+    if (!may_follow || !gateway.strategy.follow(execute::StreamId(id), command, bytes,
+                                                std::bit_cast<uint64_t>(sent)))
+        submit(sent, std::move(command), may_be_stale);
+}
+
+// The completion callback captures only three machine words, so that it needs no allocation.
+void Client::submit(Sent first, kv::Command&& command, bool may_be_stale) {
+    auto finish = [owner = gateway.anchor.weak(), client = anchor.weak(), first](
+                      execute::Outcome&& outcome, uint16_t application = 0) {
         if (!owner.get()) return;
+        const Sent sent = first.or_follower(outcome);
+        if (application != 0) owner.get()->shares.release(application, sent.bytes);
         owner.get()->command_budget.release(sent.bytes);
         owner.get()->reply_budget.answered(outcome.reply.content_bytes());
         if (!client.get()) return;
@@ -274,16 +277,33 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_
         client.get()->consistency.on_outcome(sent.tag, sent.is_write, outcome);
         client.get()->on_outcome(sent.tag, std::move(outcome));
     };
-    if (user.application() != 0) [[unlikely]]
-        done = within_share(gateway.shares.take(user, sent.bytes), std::move(done));
+    const uint16_t own = user.application();
+    const auto take_completion = [&]() -> execute::Completion {
+        if (own == 0) return std::move(finish);
+        return [then = std::move(finish), application = own](execute::Outcome&& outcome) {
+            then(std::move(outcome), application);
+        };
+    };
+    const bool info = command.op == kv::Op::Count && command.number == 1;
+    const Duration most = gateway.options.command_timeout;
+    // A feature that intercepts a request may put its own callback in the place of this one.
     const bool may_be_intercepted = has_facet(command) || gateway.held_streams > 0;
+    const bool takes_followers = !may_be_intercepted && !gateway.script_sources.holds_any();
+    submitted_as_ = takes_followers ? own : -1;
+    const auto take_request = [&] {
+        return execute::Request{std::move(command),
+                                {may_be_stale, request_wish_ ? *request_wish_ : consistency.wish()},
+                                info ? std::min(most, kInfoTimeout) : most,
+                                execute::StreamId(id),
+                                takes_followers};
+    };
     if (!may_be_intercepted && gateway.script_sources.lets_pass(command))
-        return gateway.strategy.execute(take_request(), std::move(done));
+        return gateway.strategy.execute(take_request(), take_completion());
     execute::Request request = take_request();
     if (may_be_intercepted)
         if (Feature* feature = gateway.interceptor_of(request))
-            return feature->intercept(std::move(request), std::move(done));
-    gateway.script_sources.execute(std::move(request), std::move(done));
+            return feature->intercept(std::move(request), take_completion());
+    gateway.script_sources.execute(std::move(request), take_completion());
 }
 
 }  // namespace asterias::edge

@@ -165,6 +165,10 @@ private:
     void start_with_choice(const resp::Request& request);
     const resp::CommandSpec* admit_wrapped(const resp::Request& inner);
 
+    struct Sent;
+    void submit(Sent sent, kv::Command&& command, bool may_be_stale);
+
+    int submitted_as_ = -1;  // the application of the last request, or -1 if it takes no followers
     // The requested consistency. Set only while the command inside ASTERIAS.WITH is started.
     const Consistency::WishPtr* request_wish_ = nullptr;
 };

@@ -55,9 +55,18 @@ public:
     // Counts nothing for a user that is no application.
     Part take(const User& user, size_t bytes) {
         if (user.application() == 0) return {};
-        std::shared_ptr<Load>& load = loads_[user.application()];
-        if (!load) load = std::make_shared<Load>();
-        return {load, bytes};
+        return {load_for(user.application()), bytes};
+    }
+    // The same for commands, which are too many for a Part each.
+    void charge(uint16_t application, size_t bytes) {
+        Load& load = *load_for(application);
+        ++load.commands;
+        load.bytes += bytes;
+    }
+    void release(uint16_t application, size_t bytes) {
+        Load& load = *load_for(application);
+        --load.commands;
+        load.bytes -= bytes;
     }
     bool is_used_up(const User& user) const {
         const Load load = load_of(user);
@@ -66,6 +75,11 @@ public:
     size_t bytes_of(const User& user) const { return load_of(user).bytes; }
 
 private:
+    const std::shared_ptr<Load>& load_for(uint16_t application) {
+        std::shared_ptr<Load>& load = loads_[application];
+        if (!load) load = std::make_shared<Load>();
+        return load;
+    }
     Load load_of(const User& user) const {
         if (user.application() == 0) return {};
         const auto found = loads_.find(user.application());

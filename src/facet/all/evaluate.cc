@@ -508,11 +508,10 @@ bool reads_unnamed_keys(const Command& command) {
     return (row && row->unnamed_keys) || std::ranges::any_of(command.batch, reads_unnamed_keys);
 }
 
-void keys_read(const Command& command, std::vector<Bytes>& keys) {
+[[gnu::flatten]] void keys_read(const Command& command, std::vector<Bytes>& keys) {
     keys.clear();
     if (command.op != Op::Batch) {
         if (command.keys.size() > kKeysMax || is_blind(command)) return;
-        keys.reserve(command.keys.size());
         append_keys(command, command.keyspace, keys);
         return;
     }
@@ -530,7 +529,8 @@ std::vector<Bytes> keys_read(const Command& command) {
 }
 
 Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
-                    const std::vector<const Record*>& records, const Context& context) {
+                    const std::vector<const Record*>& records, const Context& context,
+                    Streak* streak) {
     CHECK(keys.size() == records.size(), "one record, or its absence, per key read");
     view_of(context).expect(work_of(command));
     if (uses_scripts(command) && count_keys(command) <= kKeysMax)
@@ -547,14 +547,14 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
     Allowance allowance;
     Layer elements(view_of(context));
     Run run(command, command.keyspace, keys, records, context, allowance, elements);
-    Reply reply = handle(run);
-    run.finish(reply);
-    Evaluation evaluation{std::move(reply), {}, work_of(allowance), allowance.expired};
+    run.streak = streak;
+    Evaluation evaluation{handle(run), {}, work_of(allowance), allowance.expired};
+    run.finish(evaluation.reply);
     if (command.op == Op::Call)
         evaluation.grows =
             file::takes_space(command, evaluation.reply) || names::adds_instance(command);
-    add_notices(run, evaluation.notices);
-    elements.move_to(run.writes);
+    if (context.wants_notices) add_notices(run, evaluation.notices);
+    if (elements.size() > 0) elements.move_to(run.writes);
     evaluation.writes.swap(run.writes);
     return evaluation;
 }

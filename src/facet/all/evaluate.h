@@ -8,6 +8,8 @@
 
 namespace asterias::kv {
 
+class Streak;
+
 // The engine keys whose present record evaluate() will ask for, in the order it asks; of a batch
 // each once. None when there are more than kKeysMax: evaluate() refuses such a command.
 std::vector<Bytes> keys_read(const Command& command);
@@ -22,8 +24,10 @@ bool reads_whole_values(const Command& command);
 Part part_read(const Command& command, uint64_t value_bytes);
 
 // `records[i]` is the record of keys[i] = keys_read()[i], or nullptr when absent. Records that are
-// past their deadline count as absent, and their deletion is among the writes.
+// past their deadline count as absent, and their deletion is among the writes. The evaluation
+// includes the commands that it takes from `streak`, which requires that no notices are wanted.
 Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
-                    const std::vector<const Record*>& records, const Context& context);
+                    const std::vector<const Record*>& records, const Context& context,
+                    Streak* streak = nullptr);
 
 }  // namespace asterias::kv

@@ -3,11 +3,12 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "wire/xxh3/xxh3.h"
 
 namespace asterias::kv {
 namespace {
 
-uint32_t hash_of_key(const Bytes& key) { return static_cast<uint32_t>(std::hash<Bytes>{}(key)); }
+uint32_t hash_of_key(const Bytes& key) { return static_cast<uint32_t>(xxh3::hash64(key.view())); }
 
 }  // namespace
 

@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "core/collection/member_scan.h"
+#include "core/collection/streak.h"
 #include "facet/hash/hash.h"
 
 namespace asterias::kv {
@@ -28,26 +29,25 @@ Reply all(Run& run, bool names, bool values) {
     return reply;
 }
 
+// Replies with the number of new fields if `counts` is set, and else with OK.
+Reply set_fields(Run& run, bool counts) {
+    return change_collection<Hash>(run, [&](Hash& hash, const auto& arguments, Edit& edit) {
+        if (arguments.size() % 2 != 0) return wrong_arity(run);
+        if (hash.is_other_type()) return Reply::error(kWrongType);
+        int64_t created = 0;
+        for (size_t i = 0; i < arguments.size(); i += 2) {
+            if (is_too_long(arguments[i])) return Reply::error(kNameTooLong);
+            created += hash.put({arguments[i], arguments[i + 1]});
+        }
+        edit = Edit::Changed;
+        return counts ? Reply::number(created) : Reply::ok();
+    });
+}
+
 }  // namespace
 
-Reply hset(Run& run) {
-    const auto& arguments = run.c.values;
-    if (arguments.size() % 2 != 0) return wrong_arity(run);
-    Hash hash(run);
-    if (hash.is_other_type()) return Reply::error(kWrongType);
-    int64_t created = 0;
-    for (size_t i = 0; i < arguments.size(); i += 2) {
-        if (is_too_long(arguments[i])) return Reply::error(kNameTooLong);
-        created += hash.put({arguments[i], arguments[i + 1]});
-    }
-    hash.store();
-    return Reply::number(created);
-}
-
-Reply hmset(Run& run) {
-    Reply reply = hset(run);
-    return reply.kind == Reply::Kind::Error ? reply : Reply::ok();
-}
+Reply hset(Run& run) { return set_fields(run, true); }
+Reply hmset(Run& run) { return set_fields(run, false); }
 
 Reply hsetnx(Run& run) {
     Hash hash(run);
@@ -81,13 +81,14 @@ Reply hmget(Run& run) {
 }
 
 Reply hdel(Run& run) {
-    Hash hash(run);
-    if (hash.is_other_type()) return Reply::error(kWrongType);
-    int64_t deleted = 0;
-    for (const Bytes& field : run.c.values)
-        deleted += hash.remove(field);
-    hash.store();
-    return Reply::number(deleted);
+    return change_collection<Hash>(run, [](Hash& hash, const auto& fields, Edit& edit) {
+        if (hash.is_other_type()) return Reply::error(kWrongType);
+        int64_t deleted = 0;
+        for (const Bytes& field : fields)
+            deleted += hash.remove(field);
+        edit = Edit::Changed;  // the hash knows whether it has anything to store
+        return Reply::number(deleted);
+    });
 }
 
 Reply hexists(Run& run) {
@@ -114,19 +115,20 @@ Reply hkeys(Run& run) { return all(run, true, false); }
 Reply hvals(Run& run) { return all(run, false, true); }
 
 Reply hincrby(Run& run) {
-    int64_t increment = 0, value = 0;
-    if (!parse_integer(run.c.values[1].view(), increment)) return Reply::error(kNotInteger);
-    Hash hash(run);
-    const Bytes& field = run.c.values[0];
-    if (hash.is_other_type()) return Reply::error(kWrongType);
-    if (is_too_long(field)) return Reply::error(kNameTooLong);
-    const auto old = hash.get(field);
-    if (old && !parse_integer(old->value.view(), value))
-        return Reply::error("ERR hash value is not an integer");
-    if (__builtin_add_overflow(value, increment, &value)) return Reply::error(kOverflow);
-    hash.put({field, Bytes::copy(std::to_string(value)), old ? old->deadline_ms : 0});
-    hash.store();
-    return Reply::number(value);
+    return change_collection<Hash>(run, [](Hash& hash, const auto& arguments, Edit& edit) {
+        int64_t increment = 0, value = 0;
+        if (!parse_integer(arguments[1].view(), increment)) return Reply::error(kNotInteger);
+        const Bytes& field = arguments[0];
+        if (hash.is_other_type()) return Reply::error(kWrongType);
+        if (is_too_long(field)) return Reply::error(kNameTooLong);
+        const auto old = hash.get(field);
+        if (old && !parse_integer(old->value.view(), value))
+            return Reply::error("ERR hash value is not an integer");
+        if (__builtin_add_overflow(value, increment, &value)) return Reply::error(kOverflow);
+        hash.put({field, Bytes::copy(std::to_string(value)), old ? old->deadline_ms : 0});
+        edit = Edit::Changed;
+        return Reply::number(value);
+    });
 }
 
 Reply hincrbyfloat(Run& run) {

@@ -1,4 +1,5 @@
 // Commands on lists (t_list.c of Redis 7.0).
+#include "core/collection/streak.h"
 #include "facet/list/list.h"
 
 namespace asterias::kv {
@@ -39,29 +40,31 @@ Reply list_of(std::vector<Bytes> values) {
 }
 
 Reply push(Run& run, Side side, bool only_to_existing) {
-    List list(run, 0);
-    if (list.is_other_type()) return Reply::error(kWrongType);
-    if (only_to_existing && list.size() == 0) return Reply::number(0);
-    list.push(side, run.c.values);
-    list.store();
-    return Reply::number(static_cast<int64_t>(list.size()));
+    return change_collection<List>(run, [=](List& list, const auto& values, Edit& edit) {
+        if (list.is_other_type()) return Reply::error(kWrongType);
+        if (only_to_existing && list.size() == 0) return Reply::number(0);
+        list.push(side, values);
+        edit = Edit::Changed;
+        return Reply::number(static_cast<int64_t>(list.size()));
+    });
 }
 
 // Implements LPOP and RPOP, whose only argument is an optional count.
 Reply pop(Run& run, Side side) {
-    const auto& arguments = run.c.values;
-    if (arguments.size() > 1) return wrong_arity(run);
-    int64_t count = 1;
-    if (!arguments.empty() && (!parse_integer(arguments[0].view(), count) || count < 0))
-        return Reply::error("ERR value is out of range, must be positive");
-    List list(run, 0);
-    if (list.is_other_type()) return Reply::error(kWrongType);
-    if (list.size() == 0) return arguments.empty() ? Reply::nil() : Reply::nil_array();
-    if (count == 0) return Reply::list();
-    auto popped = list.pop(side, std::min(static_cast<uint64_t>(count), list.size()));
-    if (!popped) return Reply::error(kReplyTooLong);
-    list.store();
-    return arguments.empty() ? Reply::bulk(std::move((*popped)[0])) : list_of(std::move(*popped));
+    return change_collection<List>(run, [&](List& list, const auto& arguments, Edit& edit) {
+        if (arguments.size() > 1) return wrong_arity(run);
+        int64_t count = 1;
+        if (!arguments.empty() && (!parse_integer(arguments[0].view(), count) || count < 0))
+            return Reply::error("ERR value is out of range, must be positive");
+        if (list.is_other_type()) return Reply::error(kWrongType);
+        if (list.size() == 0) return arguments.empty() ? Reply::nil() : Reply::nil_array();
+        if (count == 0) return Reply::list();
+        auto popped = list.pop(side, std::min(static_cast<uint64_t>(count), list.size()));
+        if (!popped) return Reply::error(kReplyTooLong);
+        edit = Edit::Changed;
+        return arguments.empty() ? Reply::bulk(std::move((*popped)[0]))
+                                 : list_of(std::move(*popped));
+    });
 }
 
 struct FirstPopped {

@@ -98,7 +98,12 @@ void set_keys_and_arguments(lua_State* lua) {
 // The arguments are on top of the stack.
 kv::Reply call_protected(lua_State* lua, int function, int arguments, std::string_view name) {
     const int handler = lua_gettop(lua) - arguments + 1;
-    lua_pushcfunction(lua, note_place);
+    int& error_handler = machine_of(lua).error_handler;
+    if (error_handler == LUA_NOREF) {
+        lua_pushcfunction(lua, note_place);
+        error_handler = luaL_ref(lua, LUA_REGISTRYINDEX);
+    }
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, error_handler);
     lua_insert(lua, handler);
     lua_rawgeti(lua, LUA_REGISTRYINDEX, function);
     lua_insert(lua, handler + 1);

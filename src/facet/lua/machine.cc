@@ -67,7 +67,7 @@ void* allocate(void* owner, void* block, size_t old_size, size_t size) {
     void* moved = nullptr;
     if (size == 0)
         std::free(block);
-    else if (moved = std::realloc(block, size); !moved)
+    else if (moved = block ? std::realloc(block, size) : std::malloc(size); !moved)
         return nullptr;
     machine.used += size - old_size;
     if (old_size > 0) --machine.blocks[std::bit_width(old_size)];

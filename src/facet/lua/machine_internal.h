@@ -64,6 +64,7 @@ struct Machine {
     // References into the registry. Scripts see the globals only through a read-only view.
     int globals = LUA_NOREF, script_view = LUA_NOREF, library_view = LUA_NOREF;
     int loading_globals = LUA_NOREF, object_names = LUA_NOREF, array_mark = LUA_NOREF;
+    int error_handler = LUA_NOREF;  // made by the first script
 
     std::map<std::string, int, std::less<>> scripts;  // references, by digest
     std::map<std::string, Library, std::less<>> libraries;

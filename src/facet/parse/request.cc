@@ -8,8 +8,9 @@ Translation CommandWords::on_key_with(Op op, size_t first_value, int64_t number)
     command.op = op;
     command.database = database;
     command.number = number;
-    command.keys.assign(1, words[1]);
-    if (first_value < words.size()) command.values.assign(words.begin() + first_value, words.end());
+    command.keys = std::vector(words.begin() + 1, words.begin() + 2);
+    if (first_value < words.size())
+        command.values = std::vector(words.begin() + first_value, words.end());
     return made;
 }
 

@@ -12,6 +12,13 @@
 namespace asterias::kv {
 namespace {
 
+Bytes in_lower_case(const Bytes& name) {
+    uint8_t has_capital = 0;  // without an early exit, the compiler checks many bytes at once
+    for (const uint8_t byte : name.span())
+        has_capital |= static_cast<uint8_t>(byte - 'A') < 26;
+    return has_capital ? Bytes::copy(lower_case(name.view())) : name;
+}
+
 Bytes terms_of(const TranslateLimits& limits) {
     wire::Writer out(24);
     out.varint(limits.key_bytes_max).varint(limits.value_bytes_max).u16(limits.databases);
@@ -62,8 +69,7 @@ Translation parse_script_call(const CommandWords& asked) {
     command.values.push_back(terms_of(asked.limits));
     command.values.emplace_back();
     const bool has_text = named_by(command) == NamedBy::Text;
-    command.values.push_back(has_text ? asked.words[1]
-                                      : Bytes::copy(lower_case(asked.words[1].view())));
+    command.values.push_back(has_text ? asked.words[1] : in_lower_case(asked.words[1]));
     for (const Bytes& argument : asked.words.arguments().subspan(kFirstKey + keys))
         command.values.push_back(argument);
     return made;

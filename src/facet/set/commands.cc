@@ -2,6 +2,7 @@
 #include <unordered_set>
 
 #include "core/collection/member_scan.h"
+#include "core/collection/streak.h"
 #include "facet/set/set.h"
 
 namespace asterias::kv {
@@ -43,38 +44,42 @@ void keep_others(Run& run, const Members& members, const std::vector<Member>& go
 
 // A spread set that loses most of its members is replaced, if it becomes small or loses many: that
 // writes the members that stay, instead of those that go.
-void remove(Run& run, Members& members, const std::vector<Member>& gone) {
+Edit remove(Run& run, Members& members, const std::vector<Member>& gone) {
     const uint64_t left = members.size() - gone.size();
     if (members.is_spread() && left < gone.size() &&
-        left <= (gone.size() < kCutLeast ? kInlineElementsMax : kRebuiltMost))
-        return keep_others(run, members, gone);
+        left <= (gone.size() < kCutLeast ? kInlineElementsMax : kRebuiltMost)) {
+        keep_others(run, members, gone);
+        return Edit::Closed;
+    }
     for (const Member& member : gone)
         members.erase(member.name.view());
-    members.store();
+    return Edit::Changed;
 }
 
 }  // namespace
 
 Reply sadd(Run& run) {
-    Set set(run, 0);
-    if (set.is_other_type()) return Reply::error(kWrongType);
-    int64_t added = 0;
-    for (const Bytes& member : run.c.values) {
-        if (is_too_long(member)) return Reply::error(kNameTooLong);
-        added += set.members().put(member, kPresent);
-    }
-    if (added) set.members().store();
-    return Reply::number(added);
+    return change_collection<Set>(run, [](Set& set, const auto& members, Edit& edit) {
+        if (set.is_other_type()) return Reply::error(kWrongType);
+        int64_t added = 0;
+        for (const Bytes& member : members) {
+            if (is_too_long(member)) return Reply::error(kNameTooLong);
+            added += set.members().put(member, kPresent);
+        }
+        if (added) edit = Edit::Changed;
+        return Reply::number(added);
+    });
 }
 
 Reply srem(Run& run) {
-    Set set(run, 0);
-    if (set.is_other_type()) return Reply::error(kWrongType);
-    int64_t removed = 0;
-    for (const Bytes& member : run.c.values)
-        removed += set.members().remove(member.view());
-    if (removed) set.members().store();
-    return Reply::number(removed);
+    return change_collection<Set>(run, [](Set& set, const auto& members, Edit& edit) {
+        if (set.is_other_type()) return Reply::error(kWrongType);
+        int64_t removed = 0;
+        for (const Bytes& member : members)
+            removed += set.members().remove(member.view());
+        if (removed) edit = Edit::Changed;
+        return Reply::number(removed);
+    });
 }
 
 Reply scard(Run& run) {
@@ -114,19 +119,20 @@ Reply smove(Run& run) {
 }
 
 Reply spop(Run& run) {
-    const auto& arguments = run.c.values;
-    int64_t count = 1;
-    if (arguments.size() > 1) return Reply::error(kSyntaxError);
-    const bool listed = arguments.size() == 1;
-    if (listed && (!parse_integer(arguments[0].view(), count) || count < 0))
-        return Reply::error(kNotPositive);
-    Set set(run, 0);
-    if (set.is_other_type()) return Reply::error(kWrongType);
     Prng random(run.context.random);
-    const auto popped = set.members().choose(static_cast<size_t>(count), true, random);
-    Reply reply = listed ? names(Reply::Kind::Set, popped) : first_name(popped);
-    if (!popped.empty() && reply.kind != Reply::Kind::Error) remove(run, set.members(), popped);
-    return reply;
+    return change_collection<Set>(run, [&](Set& set, const auto& arguments, Edit& edit) {
+        int64_t count = 1;
+        if (arguments.size() > 1) return Reply::error(kSyntaxError);
+        const bool listed = arguments.size() == 1;
+        if (listed && (!parse_integer(arguments[0].view(), count) || count < 0))
+            return Reply::error(kNotPositive);
+        if (set.is_other_type()) return Reply::error(kWrongType);
+        const auto popped = set.members().choose(static_cast<size_t>(count), true, random);
+        Reply reply = listed ? names(Reply::Kind::Set, popped) : first_name(popped);
+        if (!popped.empty() && reply.kind != Reply::Kind::Error)
+            edit = remove(run, set.members(), popped);
+        return reply;
+    });
 }
 
 Reply srandmember(Run& run) {

@@ -16,6 +16,8 @@ public:
 
     // The key holds another type, and the set is empty.
     bool is_other_type() const { return collection_.is_other_type(); }
+    uint64_t size() const { return members_.size(); }
+    void store() { members_.store(); }
     Members& members() { return members_; }
     const Members& members() const { return members_; }
     bool has(const Bytes& member) const { return members_.get(member.view()).has_value(); }

@@ -4,6 +4,7 @@
 #include <span>
 
 #include "core/collection/member_scan.h"
+#include "core/collection/streak.h"
 #include "facet/zset/sorted_set.h"
 
 namespace asterias::kv {
@@ -56,14 +57,13 @@ Reply score_or_nil(std::optional<double> score) {
 }
 
 // The arguments are options, followed by pairs of a score and a member.
-Reply add(Run& run, AddOptions options) {
-    const size_t parsed = parse_options(run.c.values, options);
-    const auto words = std::span(run.c.values).subspan(parsed);
+Reply add(SortedSet& set, const std::vector<Bytes>& arguments, AddOptions options, Edit& edit) {
+    const size_t parsed = parse_options(arguments, options);
+    const auto words = std::span(arguments).subspan(parsed);
     if (auto error = refused(options, words.size())) return std::move(*error);
     std::vector<double> given(words.size() / 2);
     for (size_t i = 0; i < given.size(); ++i)
         if (!parse_score(words[2 * i].view(), given[i])) return Reply::error(kNotFloat);
-    SortedSet set(run, 0);
     if (set.is_other_type()) return Reply::error(kWrongType);
     int64_t added = 0, changed = 0;
     std::optional<double> score;  // the score of the last member that the options did not skip
@@ -82,9 +82,15 @@ Reply add(Run& run, AddOptions options) {
         if (set.exceeds_effects()) return Reply::error(kEffectsTooLong);
         ++(old ? changed : added);
     }
-    if (added + changed) set.store();
+    if (added + changed) edit = Edit::Changed;
     if (options.increment) return score_or_nil(score);
     return Reply::number(added + (options.changed ? changed : 0));
+}
+
+Reply add(Run& run, AddOptions options) {
+    return change_collection<SortedSet>(run, [=](SortedSet& set, const auto& words, Edit& edit) {
+        return add(set, words, options, edit);
+    });
 }
 
 // Removes up to `count` members from one end, and replies with the members and their scores.
@@ -94,23 +100,24 @@ Reply pop(SortedSet& set, Direction direction, uint64_t count) {
     ScoredReply reply(true);
     for (const Scored& scored : *taken)
         if (!reply.add(scored)) return reply.take();
-    if (!taken->empty()) set.store();
     return reply.take();
 }
 
 // Implements ZPOPMIN and ZPOPMAX, which take an optional count.
 Reply pop(Run& run, Direction direction) {
-    const auto& arguments = run.c.values;
-    if (arguments.size() > 1) return Reply::error(kSyntaxError);
-    int64_t count = 1;
-    if (!arguments.empty() && (!parse_integer(arguments[0].view(), count) || count < 0))
-        return Reply::error("ERR value is out of range, must be positive");
-    SortedSet set(run, 0);
-    if (set.is_other_type()) return Reply::error(kWrongType);
-    Reply reply = pop(set, direction, static_cast<uint64_t>(count));
-    const bool is_flat = arguments.empty() || reply.items.empty();
-    if (reply.kind == Reply::Kind::Pairs && is_flat) reply.kind = Reply::Kind::Array;
-    return reply;
+    return change_collection<SortedSet>(
+        run, [=](SortedSet& set, const auto& arguments, Edit& edit) {
+            if (arguments.size() > 1) return Reply::error(kSyntaxError);
+            int64_t count = 1;
+            if (!arguments.empty() && (!parse_integer(arguments[0].view(), count) || count < 0))
+                return Reply::error("ERR value is out of range, must be positive");
+            if (set.is_other_type()) return Reply::error(kWrongType);
+            Reply reply = pop(set, direction, static_cast<uint64_t>(count));
+            if (!reply.items.empty()) edit = Edit::Changed;
+            const bool is_flat = arguments.empty() || reply.items.empty();
+            if (reply.kind == Reply::Kind::Pairs && is_flat) reply.kind = Reply::Kind::Array;
+            return reply;
+        });
 }
 
 // Pops from the first non-empty set, and stores its index in `key`. The reply has the kind Pairs
@@ -119,7 +126,10 @@ Reply pop_first(Run& run, Direction direction, uint64_t count, size_t& key) {
     for (key = 0; key < run.c.keys.size(); ++key) {
         SortedSet set(run, key);
         if (set.is_other_type()) return Reply::error(kWrongType);
-        if (set.size() > 0) return pop(set, direction, count);
+        if (set.size() == 0) continue;
+        Reply reply = pop(set, direction, count);
+        if (!reply.items.empty()) set.store();
+        return reply;
     }
     return Reply::nil_array();
 }
@@ -197,13 +207,14 @@ Reply zmscore(Run& run) {
 }
 
 Reply zrem(Run& run) {
-    SortedSet set(run, 0);
-    if (set.is_other_type()) return Reply::error(kWrongType);
-    int64_t removed = 0;
-    for (const Bytes& member : run.c.values)
-        removed += set.remove(member);
-    if (removed) set.store();
-    return Reply::number(removed);
+    return change_collection<SortedSet>(run, [](SortedSet& set, const auto& members, Edit& edit) {
+        if (set.is_other_type()) return Reply::error(kWrongType);
+        int64_t removed = 0;
+        for (const Bytes& member : members)
+            removed += set.remove(member);
+        if (removed) edit = Edit::Changed;
+        return Reply::number(removed);
+    });
 }
 
 Reply zpopmin(Run& run) { return pop(run, Direction::Up); }

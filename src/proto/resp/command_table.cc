@@ -380,9 +380,9 @@ std::string wrong_arity(const CommandSpec& spec) {
     return "ERR wrong number of arguments for '" + std::string(spec.name) + "' command";
 }
 
-std::variant<const CommandSpec*, CommandRefused> resolve_command(const Request& request) {
-    CHECK(!request.empty(), "the parser skips empty requests");
-    const CommandSpec* spec = find_command(request[0].view());
+// `spec` is the row that the first word names, or null.
+[[gnu::noinline]] static std::variant<const CommandSpec*, CommandRefused> resolve_from(
+    const CommandSpec* spec, const Request& request) {
     if (!spec || spec->is_subcommand()) return unknown_command(request);
     const auto children = subcommands(*spec);
     if (!children.empty() && request.size() > 1) {
@@ -394,6 +394,16 @@ std::variant<const CommandSpec*, CommandRefused> resolve_command(const Request& 
     }
     if (!spec->arity_fits(request.size())) return CommandRefused{wrong_arity(*spec)};
     return spec;
+}
+
+std::variant<const CommandSpec*, CommandRefused> resolve_command(const Request& request) {
+    CHECK(!request.empty(), "the parser skips empty requests");
+    const CommandSpec* spec = kNames.find(kTable, request[0].view());
+    // The subcommands of a command follow its row.
+    const bool is_plain =
+        spec && spec != &kTable.back() && !spec->is_subcommand() && !spec[1].is_subcommand();
+    if (is_plain && spec->arity_fits(request.size())) return spec;
+    return resolve_from(spec, request);
 }
 
 }  // namespace asterias::resp

@@ -3,10 +3,12 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
+#include "base/ascii.h"
 #include "proto/resp/arguments.h"
 
 namespace asterias::resp {
@@ -21,36 +23,51 @@ public:
         rows_.fill(kEmpty);
         for (size_t i = 0; i < rows.size(); ++i) {
             if (rows[i].name.size() > longest_) longest_ = rows[i].name.size();
-            size_t slot = slot_of(rows[i].name);
+            const uint64_t code = code_of(rows[i].name);
+            size_t slot = slot_of(code);
             while (rows_[slot] != kEmpty)
                 slot = (slot + 1) % kSlots;
             rows_[slot] = static_cast<uint16_t>(i);
+            codes_[slot] = code;
         }
     }
     // `rows` is what the table was made of. Null: there is none.
     template <typename Rows>
     auto find(const Rows& rows, std::string_view name) const -> decltype(&rows[0]) {
         if (name.size() > longest_) return nullptr;
-        for (size_t slot = slot_of(name); rows_[slot] != kEmpty; slot = (slot + 1) % kSlots) {
+        const uint64_t code = code_of(name);
+        for (size_t slot = slot_of(code); rows_[slot] != kEmpty; slot = (slot + 1) % kSlots) {
             const auto& row = rows[rows_[slot]];
-            if (equals_ignoring_case(row.name, name)) return &row;
+            if (codes_[slot] == code && row.name.size() == name.size() &&
+                (name.size() <= sizeof code || equals_ignoring_case(row.name, name)))
+                return &row;
         }
         return nullptr;
     }
 
 private:
     static constexpr uint16_t kEmpty = 0xffff;
+    static constexpr auto kLower = [] {
+        std::array<uint8_t, 256> lower{};
+        for (size_t c = 0; c < lower.size(); ++c)
+            lower[c] = static_cast<uint8_t>(lower_letter(static_cast<char>(c)));
+        return lower;
+    }();
 
-    static constexpr size_t slot_of(std::string_view name) {
-        uint32_t hash = 1;
-        for (const char c : name) {
-            const char lower = c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
-            hash = (hash ^ static_cast<uint8_t>(lower)) * 0x01000193u;
-        }
-        return (hash ^ hash >> 15) % kSlots;
+    // Different names of one length have different codes, unless they are longer than a code.
+    static constexpr uint64_t code_of(std::string_view name) {
+        uint64_t code = 0;
+#pragma nounroll
+        for (const char c : name)
+            code = std::rotl(code, 8) ^ kLower[static_cast<uint8_t>(c)];
+        return code;
+    }
+    static constexpr size_t slot_of(uint64_t code) {
+        return (code * 0x9E37'79B9'7F4A'7C15ULL) >> (64 - std::countr_zero(kSlots));
     }
 
     std::array<uint16_t, kSlots> rows_{};
+    std::array<uint64_t, kSlots> codes_{};
     size_t longest_ = 0;
 };
 

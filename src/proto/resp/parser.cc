@@ -1,6 +1,7 @@
 #include "proto/resp/parser.h"
 
 #include <algorithm>
+#include <array>
 
 #include "proto/resp/arguments.h"
 #include "proto/resp/inline_split.h"
@@ -13,7 +14,19 @@ constexpr size_t kNotFound = std::string_view::npos;
 
 // "<type><digits>\r?" of up to nine digits without a leading zero, all of it here: nearly every
 // line. Returns the bytes of the line, or 0 for "look closer".
-inline size_t plain_number(std::string_view text, int64_t& number) {
+[[gnu::always_inline]] inline size_t plain_number(std::string_view text, int64_t& number) {
+    if (text.size() >= 5) {  // most numbers have one or two digits
+        const auto first = static_cast<unsigned>(text[1] - '0'),
+                   second = static_cast<unsigned>(text[2] - '0');
+        if (first <= 9 && text[2] == '\r') {
+            number = first;
+            return 4;
+        }
+        if (first - 1 < 9 && second <= 9 && text[3] == '\r') {
+            number = first * 10 + second;
+            return 5;
+        }
+    }
     const size_t most = std::min<size_t>(text.size(), 11);
     int64_t value = 0;
     size_t i = 1;
@@ -28,9 +41,9 @@ inline size_t plain_number(std::string_view text, int64_t& number) {
     return i + 2;
 }
 
-bool is_http(const Bytes& name) {
+bool is_http(std::string_view name) {
     if (name.size() != 4 && name.size() != 5) return false;
-    return equals_ignoring_case(name.view(), "post") || equals_ignoring_case(name.view(), "host:");
+    return equals_ignoring_case(name, "post") || equals_ignoring_case(name, "host:");
 }
 
 std::string expected_dollar(uint8_t got) {
@@ -39,9 +52,51 @@ std::string expected_dollar(uint8_t got) {
     return std::string("expected '$', got '") + shown + "'";
 }
 
+// The arguments of a short request that has arrived whole, as nearly all have.
+struct WholeRequest {
+    struct Place {
+        size_t at, bytes;
+    };
+    std::array<Place, Request::kInline> places;
+    size_t count = 0, end = 0;
+
+    // Returns false if the request needs a closer look.
+    bool find(std::string_view input, size_t at, const Limits& limits) {
+        std::string_view text = input.substr(at);
+        int64_t number = 0;
+        size_t line = text.starts_with('*') ? plain_number(text, number) : 0;
+        count = static_cast<size_t>(number);
+        if (line == 0 || count == 0 || count > places.size() || number > limits.arguments_max)
+            return false;
+        text.remove_prefix(line);
+        for (Place& place : std::span(places).first(count)) {
+            line = text.starts_with('$') ? plain_number(text, number) : 0;
+            place = {input.size() - text.size() + line, static_cast<size_t>(number)};
+            if (line == 0 || text.size() - line < place.bytes + 2) return false;
+            text.remove_prefix(line + place.bytes + 2);
+        }
+        end = input.size() - text.size();
+        return end - at <=
+                   std::min(limits.request_bytes_max, static_cast<size_t>(limits.bulk_bytes_max)) &&
+               !is_http(input.substr(places[0].at, places[0].bytes));
+    }
+    Outcome take(const Bytes& input) const {
+        Outcome outcome(std::in_place_type<Request>);
+        for (const Place& place : std::span(places).first(count))
+            std::get_if<Request>(&outcome)->push_back(input.slice(place.at, place.bytes));
+        return outcome;
+    }
+};
+
 }  // namespace
 
 Outcome Parser::next(const Bytes& input, size_t& at) {
+    if (WholeRequest whole; authenticated_ && !closed_ && arguments_left_ == 0 &&
+                            at < input.size() && whole.find(input.view(), at, limits_)) {
+        at = whole.end;
+        wanted_ = scanned_ = 0;
+        return whole.take(input);
+    }
     while (!closed_ && at < input.size()) {
         Step step = Step::Done;
         if (arguments_left_ == 0)
@@ -69,7 +124,7 @@ void Parser::release_input() {
 
 Outcome Parser::finish() {
     compacted_ = 0;
-    if (is_http(request_[0])) {
+    if (is_http(request_[0].view())) {
         closed_ = true;
         request_.reset();
         return ForeignProtocol{};

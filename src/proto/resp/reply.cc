@@ -67,6 +67,7 @@ void ReplyWriter::bulk(std::string_view text) {
     const size_t n = 1 + digits + 2;
     uint8_t* at = out_.extend(n + text.size() + 2);
     at[0] = '$';
+#pragma nounroll
     for (size_t i = digits, rest = text.size(); i > 0; --i, rest /= 10)
         at[i] = static_cast<uint8_t>('0' + rest % 10);
     std::memcpy(at + 1 + digits, "\r\n", 2);
@@ -75,7 +76,8 @@ void ReplyWriter::bulk(std::string_view text) {
 }
 
 void ReplyWriter::bulk(const Bytes& value) {
-    if (value.size() < Chain::kLinkBytes) return bulk(value.view());
+    if (value.size() < Chain::kLinkBytes) [[clang::always_inline]]
+        return bulk(value.view());
     header('$', value.size());
     out_.append(value);
     literal("\r\n");

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <utility>
 #include <zlib.h>
 
@@ -119,21 +120,13 @@ std::string digest_of(Algorithm algorithm, std::string_view bytes) {
     return digest.finish();
 }
 
-// RFC 2104. OpenSSL's HMAC() searches for its algorithms in each call, and a signature needs five.
 std::string hmac(Algorithm algorithm, std::string_view key, std::string_view text) {
-    constexpr size_t kBlockBytes = 64;  // of all three hashes
-    if (key.size() > kBlockBytes) return hmac(algorithm, digest_of(algorithm, key), text);
-    Digest digest(algorithm);
-    const auto keyed = [&](char pad, std::string_view message) {
-        char block[kBlockBytes] = {};
-        key.copy(block, kBlockBytes);
-        for (char& c : block)
-            c ^= pad;
-        digest.add({block, kBlockBytes});
-        digest.add(message);
-        return digest.finish();
-    };
-    return keyed(0x5C, keyed(0x36, text));
+    std::string out(bytes_of(algorithm), '\0');
+    const uint8_t* made = HMAC(hash_of(algorithm), key.data(), static_cast<int>(key.size()),
+                               reinterpret_cast<const uint8_t*>(text.data()), text.size(),
+                               reinterpret_cast<uint8_t*>(out.data()), nullptr);
+    CHECK(made, "OpenSSL has the hash");
+    return out;
 }
 
 // Appending n bytes multiplies the first CRC by x to the power of 8n.

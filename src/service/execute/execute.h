@@ -80,9 +80,10 @@ struct Outcome {
     kv::Reply reply;
     Evidence evidence;
     std::shared_ptr<const Listing> listing = nullptr;  // of a command on all keys, if it succeeded
+    uint64_t follower = 0;  // the label that Strategy::follow() was given, or 0
 };
 
-// Called once, on the shard that called execute(), and never from inside that call.
+// Called once for each command, on the shard that called execute(), and never from inside that call.
 using Completion = std::move_only_function<void(Outcome)>;
 
 // Identifies a client connection. Commands with the same stream and group take effect in the
@@ -95,6 +96,7 @@ struct Request {
     // Above 0. The completion is called after this time without progress (progress_timeout.h).
     Duration remaining = seconds(5);
     StreamId stream;
+    bool takes_followers = false;  // see Strategy::follow()
 };
 
 class Strategy {
@@ -114,6 +116,12 @@ public:
     //
     // Threading: everything runs on one shard. `done` may call execute().
     virtual void execute(Request request, Completion done) = 0;
+    // Lets the command share the flight, deadline and completion of the latest request, if that is
+    // of this stream and takes followers. Otherwise it returns false, and leaves the command alone.
+    // `bytes` is bytes_of(command). `label` is not 0, and comes back in the command's outcome.
+    virtual bool follow(StreamId, kv::Command& /*command*/, size_t /*bytes*/, uint64_t /*label*/) {
+        return false;
+    }
     // True if the command would go to the keyspace `default` at once. So does one without keys.
     virtual bool goes_to_default(const kv::Command&) const { return true; }
     // The number of unanswered commands that have waited for some time because there is no leader,

@@ -42,6 +42,9 @@ struct Forwarded {
     // Commands of a session with the same stream keep their order. 0 stands for any stream, and is
     // all that may be sent below kv::Level::Overtaking.
     uint64_t stream = 0;
+    size_t bytes = 0;       // execute::bytes_of(command), which is not sent
+    Freshness freshness{};  // in kNearEpoch
+    uint64_t follower = 0;  // execute::Outcome::follower, which is not sent
 };
 struct ForwardHead {
     GroupId group;

@@ -344,8 +344,17 @@ public:
 
     Incoming request(uint64_t ticket, uint64_t sequence, kv::Command command, uint64_t epoch = 1,
                      session::SessionId session = kSession) const {
-        return {{ShardId(0), 1, ticket, epoch}, session,           1, sequence,
-                shard->now() + seconds(5),      std::move(command)};
+        return run_of({{ticket, sequence, 5000, std::move(command)}}, epoch, session);
+    }
+    Incoming run_of(CommandRun run, uint64_t epoch = 1,
+                    session::SessionId session = kSession) const {
+        for (Forwarded& one : run)
+            one.bytes = execute::bytes_of(one.command);
+        return {{ShardId(0), 1, 0, epoch},
+                session,
+                {.low_water = 1},
+                std::make_shared<CommandRun>(std::move(run)),
+                shard->now()};
     }
     void submit(Incoming incoming) {
         replica->submit(std::move(incoming));
@@ -402,7 +411,7 @@ private:
         sent.push_back({to, message});
         to_play_.push_back(message);
     }
-    void answer(GroupId, const Origin& origin, Answer answer) override {
+    void answer(GroupId, const Origin& origin, Answer&& answer) override {
         auto& heard = answer.kind == Answer::Kind::Advanced ? advances : answers;
         heard.push_back({origin, std::move(answer)});
     }

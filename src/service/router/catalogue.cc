@@ -24,7 +24,7 @@ const Keyspace& Catalogue::named(std::string_view name) const {
 }
 
 const Keyspace& Catalogue::of(std::string_view key) const {
-    const auto name = catalogue::prefix_of(key);
+    const auto name = keyspaces.size() > 1 ? catalogue::prefix_of(key) : std::nullopt;
     return name ? named(*name) : keyspaces.front();
 }
 

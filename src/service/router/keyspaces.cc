@@ -69,13 +69,14 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
 Router::Group* Router::route_at_once(execute::Request& request) {
     kv::Command& command = request.command;
     if (command.keys.size() != 1 || command.facet != kv::Facet::None || !command.batch.empty() ||
-        !command.fence.empty() || command.on_all_keys() || request.demand.wish ||
-        !followed_.empty() || held_.contains(request.stream) || catalogue_->generation == 0)
+        !command.fence.empty() || request.demand.wish || held_.contains(request.stream) ||
+        catalogue_->generation == 0)
         return nullptr;
     const Partition holder = catalogue_->holder_of(command.keys.front().view());
-    if (!holder.group || holder.mode == dial::Mode::Ap) return nullptr;
-    Group& g = groups_.at(holder.group);
-    if (g.usual.age_ms || g.usual.lag || g.flights.size() >= options_.inflight_max) return nullptr;
+    if (!holder.group || holder.mode == dial::Mode::Ap || !turn_to(holder.group)) return nullptr;
+    Group& g = *last_group_;
+    if (g.usual.age_ms || g.usual.lag || g.next_ticket - g.first_ticket >= options_.inflight_max)
+        return nullptr;
     command.keyspace = holder.id;
     return &g;
 }
@@ -160,6 +161,7 @@ void Router::ask_for_keyspace(const kv::Command& command) {
 }
 
 void Router::park(uint64_t serial, Parked what) {
+    open_flight_ = nullptr;
     if (parked_ >= options_.inflight_max) return fail_later(std::move(what.done), execute::kBusy);
     // A standby cannot create the keyspace of a facet.
     if (const kv::Facet facet = what.command.facet;
@@ -184,6 +186,7 @@ Router::Parked Router::unpark(Held& held, uint64_t serial) {
 }
 
 void Router::mark_resolved(Flight& f) {
+    open_flight_ = nullptr;
     f.resolved = true;
     if (f.script != Script::None) end_script(f);
     if (f.write && writing_ && --writing_->at(f.stream.value) == 0) writing_->erase(f.stream.value);
@@ -193,19 +196,20 @@ void Router::mark_resolved(Flight& f) {
 // Certainly not done, and no copy of it will be: its refusal is its answer, in that group's log.
 void Router::park_moved(Group& g, size_t index, bool for_good) {
     moved_.add();
-    Flight& f = g.flights[index];
+    Flight& f = *g.flights[index];
     f.note_progress(g.served);
     mark_resolved(f);
-    park(f.serial, {f.deadline, f.stream, std::move(f.command), std::move(f.done),
-                    std::move(f.demand), g.id, f.generation, for_good});
+    park(f.serial, {f.deadline, f.stream, f.command(), std::move(f.done), std::move(f.demand), g.id,
+                    f.generation, for_good});
 }
 
 // The group is gone. What nobody there can have done finds its way anew, and so does what cannot be
 // done twice: to all keys of nothing.
 void Router::leave(Group& g) {
+    split_all(g);
     for (size_t i = 0; i < g.flights.size(); ++i)
-        if (const Flight& f = g.flights[i];
-            !f.resolved && !f.internal && (!f.maybe_done() || f.command.on_all_keys()))
+        if (const auto& f = g.flights[i];
+            f && !f->resolved && !f->internal && (!f->maybe_done() || f->command().on_all_keys()))
             park_moved(g, i, true);
     drop_resolved(g);
 }
@@ -213,9 +217,12 @@ void Router::leave(Group& g) {
 // What is under way to where its keys were is answered before anything of its connection goes on.
 void Router::find_strays() {
     for (Group* g : busy_)
-        for (Flight& f : g->flights) {
-            if (f.resolved || f.internal || f.stray || f.command.on_all_keys()) continue;
-            const Wanted wanted = look_at(f.command);
+        for (size_t i = 0; i < g->flights.size(); ++i) {
+            split(*g, i);
+            if (!g->flights[i]) continue;
+            Flight& f = *g->flights[i];
+            if (f.resolved || f.internal || f.stray || f.command().on_all_keys()) continue;
+            const Wanted wanted = look_at(f.command());
             f.stray = wanted.waits || wanted.crosses || wanted.to->group != g->id;
             if (f.stray) ++held_[f.stream].strays;
         }
@@ -228,12 +235,13 @@ bool Router::holds_behind_backlog(execute::StreamId stream, uint64_t serial) {
     const bool has_scripts = followed_.contains(stream.value);
     size_t earlier = 0;
     for (Group* g : busy_) {
-        if (g->flights.empty() || (!has_scripts && now - g->flights.front().begun < kBacklogFrom) ||
+        if (g->flights.empty() ||
+            (!has_scripts && now - g->flights.front()->begun < kBacklogFrom) ||
             !known_leader_of(g->id))
             continue;
-        for (Flight& f : g->flights)
-            if (f.stream == stream && f.serial < serial && !f.resolved && !f.internal)
-                earlier += !std::exchange(f.stray, true);
+        for (const auto& f : g->flights)
+            if (f && f->stream == stream && f->serial < serial && !f->resolved && !f->internal)
+                earlier += !std::exchange(f->stray, true);
     }
     if (earlier > 0) held_[stream].strays += earlier;
     return earlier > 0;
@@ -243,6 +251,7 @@ void Router::set_catalogue(Catalogue catalogue,
                            const std::map<GroupId, std::vector<NodeId>>& members) {
     const bool older = catalogue.generation <= catalogue_->generation;
     if (older) return;
+    open_flight_ = nullptr;
     for (const auto& [id, nodes] : members) {
         if (groups_.contains(id)) continue;
         Group& g = groups_[id];
@@ -259,6 +268,7 @@ void Router::set_catalogue(Catalogue catalogue,
     const auto is_gone = [&](const Group* g) {
         return g->flights.empty() && !members.contains(g->id);
     };
+    last_group_ = nullptr;
     std::erase_if(busy_, is_gone);
     std::erase_if(groups_, [&](const auto& entry) { return is_gone(&entry.second); });
     for (const auto& [stream, held] : held_)

@@ -58,20 +58,24 @@ NodeId NearReads::nearest(GroupId group, const std::vector<NodeId>& members) con
 }
 
 void NearReads::send() {
-    std::map<std::pair<GroupId, NodeId>, std::vector<Departure>> frames;
+    std::map<std::pair<GroupId, NodeId>, std::vector<replica::SharedRun>> frames;
     first_unsent_ = std::max(first_unsent_, first_ticket_);
     for (; first_unsent_ < first_ticket_ + reads_.size(); ++first_unsent_) {
         const Read& read = reads_[first_unsent_ - first_ticket_];
         if (!read.done) continue;
-        frames[{read.group, read.node}].push_back({first_unsent_, 0, kNearTimeout / milliseconds(1),
-                                                   &read.command, read.stream, read.freshness});
+        const size_t bytes = execute::bytes_of(read.command);
+        const size_t unsent = first_ticket_ + reads_.size() - first_unsent_;
+        replica::run_for(frames[{read.group, read.node}], bytes, unsent)
+            .push_back({first_unsent_, 0, kNearTimeout / milliseconds(1), read.command,
+                        forwarded_stream(read.stream), bytes, read.freshness});
     }
-    for (const auto& [to, departures] : frames) {
-        if (outlet_.forward(to.second, {to.first, shard_.id(), replica::kNearEpoch}, departures))
+    for (const auto& [to, runs] : frames) {
+        if (outlet_.forward(to.second, {to.first, shard_.id(), replica::kNearEpoch}, runs))
             continue;
         passed_over_[to] = shard_.clock().now() + kAfterSilence;
-        for (const Departure& departure : departures)
-            end(departure.ticket, std::nullopt);
+        for (const replica::SharedRun& run : runs)
+            for (const replica::Forwarded& read : *run)
+                end(read.ticket, std::nullopt);
     }
 }
 
@@ -128,8 +132,8 @@ bool Router::is_writing(execute::StreamId stream) {
     if (!writing_) {
         writing_.emplace();
         for (const Group* g : busy_)
-            for (const Flight& f : g->flights)
-                if (f.write && !f.resolved) ++(*writing_)[f.stream.value];
+            for (const auto& f : g->flights)
+                if (f && f->write && !f->resolved) ++(*writing_)[f->stream.value];
     }
     return writing_->contains(stream.value);
 }

@@ -10,21 +10,14 @@
 #include "base/metrics.h"
 #include "port/shard.h"
 #include "service/execute/execute.h"
-#include "service/forward/codec.h"
+#include "service/forward/run.h"
 
 namespace asterias::router {
 
 // How the commands of a gateway leave for replicas.
 
-// One command on its way out; the command is the router's and holds until forward() returns.
-struct Departure {
-    uint64_t ticket;
-    uint64_t sequence;
-    uint32_t remaining_ms;
-    const kv::Command* command;
-    execute::StreamId stream{};
-    replica::Freshness freshness{};  // in replica::kNearEpoch
-};
+// Returns Forwarded::stream, which is never 0 here.
+inline uint64_t forwarded_stream(execute::StreamId stream) { return stream.value % UINT64_MAX + 1; }
 
 // The way to a replica, here or elsewhere. Between two calls that return true for one node the way
 // there is the same, or Router::on_peer_down was called: an epoch goes one way (R1).
@@ -33,7 +26,7 @@ public:
     virtual ~Outlet() = default;
     // False: no way there now; nothing was sent.
     virtual bool forward(NodeId to, const replica::ForwardHead& head,
-                         const std::vector<Departure>& commands) = 0;
+                         std::span<const replica::SharedRun> runs) = 0;
     // Asks for run() at the end of this turn.
     virtual void wake_router() = 0;
     // Commands wait for the keyspace of this facet, which does not exist. Repeated while they do.

@@ -1,6 +1,7 @@
 #include "service/router/router.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "base/check.h"
@@ -58,7 +59,7 @@ Router::~Router() = default;
 
 // Progress after the deadline comes too late, because send_waiting() may have left the flight out.
 void Router::Flight::note_progress(Instant at) {
-    if (at < deadline && at + timeout > deadline && !internal && execute::is_patient(command))
+    if (at < deadline && at + timeout > deadline && !internal && execute::is_patient(command()))
         deadline = at + timeout;
 }
 
@@ -83,6 +84,7 @@ void Router::fail_later(execute::Completion done, kv::Reply error) {
 }
 
 void Router::execute(execute::Request request, execute::Completion done) {
+    open_flight_ = nullptr;
     if (request.command.for_group()) {
         const GroupId group = catalogue::Keyspace{.id = request.command.keyspace}.group();
         if (!groups_.contains(group) && catalogue_->generation >= request.command.generation)
@@ -103,17 +105,14 @@ void Router::execute(execute::Request request, execute::Completion done) {
         });
     commands_.add();
     // Before it has a number: nobody will ever hear of it.
-    if (execute::bytes_of(request.command) > kCommandBytesMax)
-        return fail_later(std::move(done), execute::kTooLarge);
+    const size_t bytes = execute::bytes_of(request.command);
+    if (bytes > kCommandBytesMax) return fail_later(std::move(done), execute::kTooLarge);
     const uint64_t serial = next_serial_++;
-    const Instant now = shard_.clock().now();
     if (Group* g = route_at_once(request)) {
-        Flight& f =
-            g->flights.emplace_back(uint64_t{0}, now, now + request.remaining, request.stream,
-                                    std::move(request.command), std::move(done));
-        f.demand.may_be_stale = request.demand.may_be_stale;
-        return take_off(*g, f, serial, false);
+        if (!followed_.empty()) note_follower(request.stream, serial);
+        return take_off(*g, std::move(request), std::move(done), serial, bytes, false);
     }
+    const Instant now = shard_.clock().now();
     Parked what{now + request.remaining, request.stream, std::move(request.command),
                 std::move(done), std::move(request.demand)};
     if (!catalogue_->has_transactions && (what.command.has_facet() || !what.command.fence.empty()))
@@ -142,25 +141,59 @@ void Router::execute_in(GroupId group, execute::Request request, execute::Comple
 void Router::depart(Group& g, uint64_t serial, Parked&& what, bool internal) {
     if (g.flights.size() >= options_.inflight_max)
         return fail_later(std::move(what.done), execute::kBusy);
-    Flight& f = g.flights.emplace_back(uint64_t{0}, shard_.clock().now(), what.deadline,
-                                       what.stream, std::move(what.command), std::move(what.done));
-    f.demand = std::move(what.demand);
-    take_off(g, f, serial, internal);
+    const size_t bytes = execute::bytes_of(what.command);
+    take_off(g,
+             {std::move(what.command), std::move(what.demand), what.deadline - shard_.clock().now(),
+              what.stream},
+             std::move(what.done), serial, bytes, internal);
 }
 
-// Requires: the flight is the newest of its group, and has only its times, command and completion.
-void Router::take_off(Group& g, Flight& f, uint64_t serial, bool internal) {
-    f.write = f.command.is_write() || !f.command.request.client.empty();
-    if (f.write) f.sequence = g.next_sequence++;
+// Takes the run from the last flight, if the command may join it. A run never grows beyond its
+// capacity, so its commands keep their addresses.
+[[gnu::always_inline]] inline replica::SharedRun Router::open_run(Group& g, size_t bytes) const {
+    if (!replica::may_share_run(bytes)) return replica::make_run(1);
+    const auto newest = std::ranges::find_if(g.flights | std::views::reverse,
+                                             [](const auto& f) { return f != nullptr; });
+    if (Flight* last = newest == g.flights.rend() ? nullptr : newest->get();
+        last && last->run && !last->epoch) {
+        if (last->run->size() < last->run->capacity()) return std::move(last->run);
+        g.run_expected = 16 * last->run->size();
+    }
+    return replica::make_run(std::min(g.run_expected, options_.run_commands_max));
+}
+
+[[gnu::flatten]] void Router::take_off(Group& g, execute::Request&& request,
+                                       execute::Completion&& done, uint64_t serial, size_t bytes,
+                                       bool internal) {
+    replica::SharedRun run = open_run(g, bytes);
+    const bool writes = request.command.is_write() || !request.command.request.client.empty();
+    const uint64_t sequence = writes ? g.next_sequence++ : 0;
+    replica::Forwarded& sent =
+        run->emplace_back(g.next_ticket++, sequence, 0U, std::move(request.command),
+                          forwarded_stream(request.stream), bytes);
+    const Instant now = shard_.clock().now();
+    Flight& f = *g.flights.emplace_back(new Flight);
+    f.begun = now;
+    f.deadline = now + request.remaining;
+    f.stream = request.stream;
+    f.sent = &sent;
+    f.run = std::move(run);
+    f.done = std::move(done);
+    f.demand.may_be_stale = request.demand.may_be_stale;
+    if (request.demand.wish) f.demand.wish = std::move(request.demand.wish);
+    f.write = writes;
     f.internal = internal;
-    f.timeout = f.deadline - f.begun;
+    f.timeout = request.remaining;
     if (f.write && writing_) ++(*writing_)[f.stream.value];
     f.serial = serial;
     f.generation = catalogue_->generation;
-    if (f.command.spans() && !internal) f.command.generation = catalogue_->generation;
-    if (f.command.on_all_keys()) f.listing = listing_;
-    if (!internal && (f.command.op == kv::Op::Call || f.command.op == kv::Op::Batch))
-        begin_script(f);
+    kv::Command& command = sent.command;
+    if (command.keys.empty()) {
+        if (command.spans() && !internal) command.generation = catalogue_->generation;
+        if (command.on_all_keys()) f.listing = listing_;
+    }
+    if (!internal && (command.op == kv::Op::Call || command.op == kv::Op::Batch)) begin_script(f);
+    open_flight_ = request.takes_followers ? &f : nullptr;
     if (!std::exchange(g.is_busy, true)) {
         busy_.push_back(&g);
         g.suspended &= shard_.clock().now() < g.retry_at;
@@ -170,22 +203,25 @@ void Router::take_off(Group& g, Flight& f, uint64_t serial, bool internal) {
 
 uint64_t Router::low_water(const Group& g) const {
     for (const auto& f : g.flights)
-        if (f.sequence && !f.resolved) return f.sequence;
+        if (f && f->write && !f->resolved) return f->sent->sequence;
     return g.next_sequence;
 }
 
 void Router::run() {
     awake_ = false;
+    if (uncounted_ > 0) commands_.add(std::exchange(uncounted_, 0));
     if (!unsettled_.empty())
         for (const execute::StreamId stream : std::exchange(unsettled_, {}))
             settle(stream);
     near_reads_.send();
+    open_flight_ = nullptr;
     // An answer from this node may come at once, and make another group busy.
     for (size_t i = 0; i < busy_.size(); ++i)
         if (Group& g = *busy_[i]; g.unsent < g.flights.size() && !g.suspended) send_waiting(g);
 }
 
 void Router::send_waiting(Group& g) {
+    open_flight_ = nullptr;
     if (g.guessed && g.unsent > 0) return;
     if (!g.target) {
         // No news of a leader: ask the members in turn; who does not lead says who does.
@@ -199,34 +235,60 @@ void Router::send_waiting(Group& g) {
         g.heard = now;
         give_up_overtaken_reads(g);
     }
-    batch_.clear();
-    size_t end = g.unsent;
-    for (; end < g.flights.size() && !(g.guessed && !batch_.empty()); ++end) {
-        Flight& f = g.flights[end];
+    leaving_.clear();
+    size_t end = g.unsent, packed = 0;
+    for (const auto& place : std::ranges::subrange(g.flights).next(static_cast<ptrdiff_t>(end))) {
+        if (g.guessed && !leaving_.empty()) break;
+        if (g.guessed) split(g, end);
+        ++end;
+        if (!place || place->resolved) continue;
+        Flight& f = *place;
         if (g.served > f.begun) f.note_progress(g.served);
-        if (f.resolved || f.deadline <= now) continue;
-        const auto left = std::chrono::duration_cast<milliseconds>(f.deadline - now).count();
-        batch_.push_back({g.first_ticket + end, f.sequence, static_cast<uint32_t>(left) + 1,
-                          &f.command, f.stream});
+        if (f.deadline <= now) continue;
+        leaving_.push_back(&f);
+        if (f.run) pack(std::span(leaving_).subspan(std::exchange(packed, leaving_.size())), now);
     }
-    if (batch_.empty()) return;
+    if (leaving_.empty()) return;
+    if (packed < leaving_.size()) pack(std::span(leaving_).subspan(packed), now);
+    g.run_expected = (end - g.unsent) * 3 / 2;
     const replica::ForwardHead head{g.id, shard_.id(), g.epoch, low_water(g), g.given_up};
-    if (!outlet_.forward(g.target, head, batch_)) return send_again(g, {});
-    for (const auto& c : batch_) {
-        Flight& f = g.flights[c.ticket - g.first_ticket];
-        if (f.epoch) resent_.add();
-        f.doubtful = f.maybe_done();
-        f.refused = false;
-        f.epoch = g.epoch;
+    const bool has_left = outlet_.forward(g.target, head, runs_);
+    runs_.clear();
+    if (!has_left) return send_again(g, {});
+    for (Flight* f : leaving_) {
+        if (f->epoch) resent_.add(1 + f->followers);
+        f->doubtful = f->maybe_done();
+        f->refused = false;
+        f->epoch = g.epoch;
     }
     g.unsent = end;
 }
 
+// Adds these flights to runs_. A whole run leaves as it is for the first time. Otherwise the
+// commands are copied, because another shard may still be reading their deadlines.
+void Router::pack(std::span<Flight* const> flights, Instant now) {
+    const Flight& last = *flights.back();
+    size_t commands = 0;
+    for (const Flight* f : flights)
+        commands += 1 + f->followers;
+    const bool is_whole = last.run && !last.epoch && last.run->size() == commands &&
+                          last.run->data() == flights.front()->sent;
+    runs_.push_back(is_whole ? last.run : replica::make_run(commands));
+    for (const Flight* f : flights) {
+        const auto remaining_ms = static_cast<uint32_t>((f->deadline - now) / milliseconds(1)) + 1;
+        for (replica::Forwarded& own : std::span(f->sent, 1 + f->followers))
+            (is_whole ? own : runs_.back()->emplace_back(own)).remaining_ms = remaining_ms;
+    }
+}
+
 // (R3), at the moment at which they would be sent again: by then a whole window's refusals are in.
 void Router::give_up_overtaken_reads(Group& g) {
+    if (std::ranges::none_of(g.flights, [](const auto& f) { return f && f->epoch; })) return;
+    split_all(g);
     std::set<execute::StreamId> overtaken;
     for (size_t i = g.flights.size(); i-- > 0;) {
-        Flight& f = g.flights[i];
+        if (!g.flights[i]) continue;
+        Flight& f = *g.flights[i];
         if (f.write) {
             if (f.maybe_done()) overtaken.insert(f.stream);
         } else if (f.told) {
@@ -237,6 +299,7 @@ void Router::give_up_overtaken_reads(Group& g) {
             fail_later(std::move(f.done), f.unheard ? kv::Reply::error(execute::kSilentLeader)
                                                     : kv::Reply::error(execute::kTryAgain));
         }
+        if (f.has_advanced) overtaken.insert(f.stream);
     }
     drop_resolved(g);
 }
@@ -261,42 +324,47 @@ void Router::send_again(Group& g, NodeId hint) {
 }
 
 void Router::drop_resolved(Group& g) {
-    while (!g.flights.empty() && g.flights.front().resolved) {
+    while (!g.flights.empty() && (!g.flights.front() || g.flights.front()->resolved)) {
         g.flights.pop_front();
         ++g.first_ticket;
         if (g.unsent > 0) --g.unsent;
     }
 }
 
-void Router::resolve(Group& g, size_t index, Outcome&& outcome) {
-    Flight& f = g.flights[index];
+// Returns the completion of the flight, which the caller has to call.
+[[gnu::always_inline]] inline execute::Completion Router::land(Group& g, Flight& f, Instant now) {
     if (g.durations && !f.internal)
-        g.durations->record_micros(
-            static_cast<uint64_t>((shard_.clock().now() - f.begun) / microseconds(1)));
+        g.durations->record_micros(static_cast<uint64_t>((now - f.begun) / microseconds(1)));
     mark_resolved(f);
-    if (index > 0) f.command = {};  // the first flight is dropped at once
+    if (f.run && f.run->size() == 1) f.run = nullptr;  // it may be large
     auto done = std::move(f.done);
     // Keep resolved writes behind an unanswered read: (R3) asks for them.
     drop_resolved(g);
-    done(std::move(outcome));
+    return done;
+}
+
+void Router::resolve(Group& g, size_t index, Outcome&& outcome) {
+    land(g, *g.flights[index], shard_.clock().now())(std::move(outcome));
 }
 
 void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered) {
     if (answered.epoch == replica::kNearEpoch) return near_reads_.on_answer(std::move(answered));
-    const auto it = groups_.find(group);
-    if (it == groups_.end()) return;
-    Group& g = it->second;
-    if (answered.ticket < g.first_ticket || answered.ticket >= g.first_ticket + g.flights.size())
-        return;
+    if (!turn_to(group)) return;
+    Group& g = *last_group_;
+    if (answered.ticket < g.first_ticket || answered.ticket >= g.next_ticket) return;
     const size_t index = answered.ticket - g.first_ticket;
-    Flight& f = g.flights[index];
-    if (from == g.target) g.heard = shard_.clock().now();
+    const Instant now = shard_.clock().now();
+    if (from == g.target) g.heard = now;
+    const auto& place = g.flights[index];
+    if (!place && !split_around(g, index)) return;
+    Flight& f = *place;
     if (f.resolved) return;
     Answer& a = answered.answer;
+    if (a.kind != Answer::Kind::Done || a.reply.kind == kv::Reply::Kind::Error) split(g, index);
     if (from == self_ && (answered.epoch == g.epoch || a.kind == Answer::Kind::Lost))
         g.busy_here = false;
     switch (a.kind) {
-        case Answer::Kind::Done:
+        case Answer::Kind::Done: {
             // A write happens once, whichever copy of it did. A read that waits to be sent again
             // goes behind those before it, whose answers to older copies do not count either.
             if (!f.write && answered.epoch != f.epoch) return;
@@ -305,6 +373,7 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
             if (index == 0 && from == g.target) g.served = g.heard;
             if (f.stray) held_.at(f.stream).served = shard_.clock().now();
             if (answered.epoch == g.epoch) accepted(g);
+            if (f.shared_done) return land_shared(g, index, from, a, now);
             if (!f.internal && execute::says_moved(a.reply)) {
                 park_moved(g, index, a.reply.text.view() == execute::kMovedForGood);
                 return drop_resolved(g);
@@ -314,11 +383,9 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
                 follow_script(f, a.reply))
                 return drop_resolved(g);
             f.told = !f.write;
-            return resolve(g, index,
-                           {std::move(a.reply),
-                            {from, a.term, a.index, g.mode != dial::Mode::Async, g.entries_before,
-                             g.id, g.mode},
-                            f.listing});
+            auto listing = std::move(f.listing);
+            return land(g, f, now)({std::move(a.reply), g.evidence(from, a), std::move(listing)});
+        }
         case Answer::Kind::Refused:
         case Answer::Kind::Busy:
         case Answer::Kind::Full:
@@ -327,7 +394,7 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
             return refused(g, index, answered);
         case Answer::Kind::Running:
             if (answered.epoch == g.epoch) accepted(g);
-            if (kv::uses_scripts(f.command))
+            if (kv::uses_scripts(f.command()))
                 f.deadline = std::max(f.deadline, shard_.clock().now() + kv::kAfterScriptMost);
             return;
         case Answer::Kind::Advanced:
@@ -359,7 +426,7 @@ kv::Reply Router::why_refused(const Flight& f, Answer::Kind kind) const {
 
 // The leader will never evaluate this copy.
 void Router::refused(Group& g, size_t index, const replica::Answered& answered) {
-    const Flight& f = g.flights[index];
+    const Flight& f = *g.flights[index];
     // One that an earlier epoch refused may be on its way again.
     if (answered.epoch != f.epoch) return;
     if (answered.epoch == g.epoch) accepted(g);
@@ -368,7 +435,7 @@ void Router::refused(Group& g, size_t index, const replica::Answered& answered) 
     // Who refuses speaks for one copy; another may be on its way to a later leader (R4).
     if (f.write && f.doubtful) {
         unknown_.add();
-        g.given_up = std::max(g.given_up, f.sequence);
+        g.given_up = std::max(g.given_up, f.sent->sequence);
         return resolve(g, index, {kv::Reply::error(execute::kUnknown), {}});
     }
     unavailable_.add();
@@ -421,7 +488,9 @@ void Router::tick() {
         const bool strands = !g.target || g.suspended || g.guessed || silent;
         if (now >= g.retry_at) g.suspended = false;
         for (size_t i = 0; i < g.flights.size(); ++i) {
-            Flight& f = g.flights[i];
+            if (!g.flights[i]) continue;
+            Flight& f = *g.flights[i];
+            if (f.deadline <= now || now - f.begun > options_.stranded_after) split(g, i);
             // What came later waits, too; but not all of it may be let go to a leader that pauses.
             stranded_ += strands && !f.resolved && now - f.begun > options_.stranded_after;
             if (f.resolved) continue;
@@ -429,7 +498,7 @@ void Router::tick() {
             if (f.deadline > now) continue;
             const bool unknown = f.write && f.maybe_done();
             (unknown ? unknown_ : unavailable_).add();
-            if (unknown) g.given_up = std::max(g.given_up, f.sequence);
+            if (unknown) g.given_up = std::max(g.given_up, f.sent->sequence);
             const size_t before = g.flights.size();
             const bool led = g.target && !g.suspended && !g.guessed && i < g.unsent && !f.refused;
             if (led || g.busy_here) overdue_.add();
@@ -447,7 +516,7 @@ void Router::tick() {
             g.silent = g.target;
             g.busy_here = g.target == self_;
             for (size_t i = 0; i < g.unsent; ++i)
-                g.flights[i].unheard = true;
+                if (g.flights[i]) g.flights[i]->unheard = true;
             send_again(g, {});
         }
         if (!g.suspended && g.unsent < g.flights.size()) wake();

@@ -20,11 +20,14 @@
 // leaves its group runs over several groups only if no later command of its connection was sent,
 // and is else answered TRYAGAIN. So a connection is also held behind a script that may leave;
 // (R9) a timeout starts again when a command ahead is served: the oldest of its group, one that
-// holds its connection, or one that the leader reports (service/execute/progress_timeout.h).
+// holds its connection, or one that the leader reports (service/execute/progress_timeout.h);
+// (R10) consecutive reads or writes of a connection share one flight while their answers are
+// replies that come in order. Before anything else happens to one of them, the flight is split.
 // Threading: one shard.
 #pragma once
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <set>
 #include <unordered_map>
@@ -32,8 +35,8 @@
 
 #include "base/log.h"
 #include "base/metrics.h"
-#include "port/pooled_deque.h"
 #include "port/shard.h"
+#include "port/task.h"
 #include "service/router/catalogue.h"
 #include "service/router/limits.def"
 #include "service/router/near_reads.h"
@@ -44,6 +47,7 @@ namespace asterias::router {
 struct Options {
     // Per group, from the oldest that has no answer to the newest (router-inflight-max).
     size_t inflight_max = 20000;
+    size_t run_commands_max = replica::kRunCommandsMost;
     Duration retry_interval = milliseconds(20);
     Duration silence_max = seconds(2);  // commands out and no answer at all: ask another member
     Duration stranded_after = milliseconds(500);  // of waiting for who is silent: stranded()
@@ -82,6 +86,8 @@ public:
     ~Router() override;
 
     void execute(execute::Request request, execute::Completion done) override;
+    bool follow(execute::StreamId stream, kv::Command& command, size_t bytes,
+                uint64_t label) override;
     bool goes_to_default(const kv::Command& command) const override;
     size_t stranded() const override { return stranded_; }
     bool crowded() const override;
@@ -95,7 +101,10 @@ public:
     void set_crossings(Crossings& crossings) { crossings_ = &crossings; }
     void set_rings(Rings& rings) { rings_ = &rings; }
     // While `error` is not empty, execute() gives it to each write. It must be a string literal.
-    void refuse_writes(std::string_view error) { write_refusal_ = error; }
+    void refuse_writes(std::string_view error) {
+        write_refusal_ = error;
+        open_flight_ = nullptr;
+    }
 
     void on_answer(GroupId group, NodeId from, replica::Answered&& answered);
     // What a local replica believes; 0: nobody leads.
@@ -118,12 +127,10 @@ public:
 private:
     // Whether later commands of the connection are sent while a script is unanswered.
     enum class Script : uint8_t { None, Alone, Followed };
-    struct Flight {
-        uint64_t sequence = 0;
+    // What the commands of a flight have in common, and keep when it is split.
+    struct Journey {
         Instant begun, deadline;
         execute::StreamId stream;
-        kv::Command command;
-        execute::Completion done;
         uint64_t epoch = 0;  // in which it was sent last; 0: never
         bool write = false;
         bool refused = false;   // the newest copy, by one who does not lead: it is gone for good
@@ -139,6 +146,19 @@ private:
         std::shared_ptr<const execute::Listing> listing;  // of that catalogue, if it is on all keys
         execute::Demand demand;
         Duration timeout{};  // the time that it had when it began
+    };
+    struct Flight : Journey {
+        replica::Forwarded* sent = nullptr;  // valid until the flight is resolved
+        size_t followers = 0;                // the commands behind `sent` in its run (R10)
+        bool has_advanced = false;           // an earlier command of it was answered with a reply
+        replica::SharedRun run;  // only in the last flight of a run, which is dropped last
+        execute::Completion done;
+        std::shared_ptr<execute::Completion> shared_done;  // instead, from the first follower on
+
+        // The flights of a turn overflow jemalloc's cache for blocks of their size.
+        static void* operator new(size_t bytes) { return port::allocate_frame(bytes); }
+        static void operator delete(void* flight, size_t bytes) { port::free_frame(flight, bytes); }
+        const kv::Command& command() const { return sent->command; }
         void note_progress(Instant at);
         bool maybe_done() const { return doubtful || (epoch && !refused); }
     };
@@ -159,13 +179,20 @@ private:
         uint64_t next_sequence = 1;
         uint64_t given_up = 0;      // the highest number answered UNKNOWN
         uint64_t first_ticket = 1;  // of flights.front(); tickets are contiguous
-        size_t unsent = 0;          // index of the first flight not yet sent in this epoch
-        port::PooledDeque<Flight> flights;
+        uint64_t next_ticket = 1;
+        size_t unsent = 0;  // index of the first flight not yet sent in this epoch
+        // By ticket. A flight stands at its first unanswered command, and its other places are null.
+        std::deque<std::unique_ptr<Flight>> flights;
+        size_t run_expected = 1;  // commands in the next run
         uint64_t entries_before = 0;
         bool is_busy = false;            // it is in busy_
         Histogram* durations = nullptr;  // null unless it holds a keyspace of clients
         dial::Mode mode = dial::Mode::Cp;
         dial::Choice usual{};
+        execute::Evidence evidence(NodeId from, const replica::Answer& answer) const {
+            return {from,           answer.term, answer.index, mode != dial::Mode::Async,
+                    entries_before, id,          mode};
+        }
     };
 
     // One that waits to be sent.
@@ -202,7 +229,16 @@ private:
     };
 
     void depart(Group& group, uint64_t serial, Parked&& what, bool internal);
-    void take_off(Group& group, Flight& flight, uint64_t serial, bool internal);
+    replica::SharedRun open_run(Group& group, size_t bytes) const;
+    void take_off(Group& group, execute::Request&& request, execute::Completion&& done,
+                  uint64_t serial, size_t bytes, bool internal);
+    void pack(std::span<Flight* const> flights, Instant now);
+    // flights.cc
+    bool may_follow(const Flight& flight, const kv::Command& command) const;
+    void split(Group& group, size_t index);
+    void split_all(Group& group);
+    bool split_around(Group& group, size_t index);
+    void land_shared(Group& group, size_t index, NodeId from, replica::Answer& answer, Instant now);
     // keyspaces.cc
     Group* route_at_once(execute::Request& request);
     Wanted look_at(const kv::Command& command) const;
@@ -242,6 +278,14 @@ private:
     void refused(Group& group, size_t index, const replica::Answered& answered);
     kv::Reply why_refused(const Flight& flight, replica::Answer::Kind kind) const;
     void resolve(Group& group, size_t index, execute::Outcome&& outcome);
+    execute::Completion land(Group& group, Flight& flight, Instant now);
+    // Makes that group last_group_, and returns false if it is unknown.
+    bool turn_to(GroupId id) {
+        if (last_group_ && last_group_->id == id) return true;
+        const auto found = groups_.find(id);
+        last_group_ = found == groups_.end() ? nullptr : &found->second;
+        return last_group_ != nullptr;
+    }
     void drop_resolved(Group& group);
     void fail_later(execute::Completion done, std::string_view literal);
     void fail_later(execute::Completion done, errors::Text error);
@@ -261,20 +305,25 @@ private:
     Registry& registry_;
     Log log_;
     std::map<GroupId, Group> groups_;
-    std::vector<Group*> busy_;  // all that have flights, and until the next tick some others
+    // It takes followers, until any other request comes, or it may have been sent or changed.
+    Flight* open_flight_ = nullptr;
+    Group* last_group_ = nullptr;  // commands and answers come in runs
+    std::vector<Group*> busy_;     // all that have flights, and until the next tick some others
     Crossings* crossings_ = nullptr;
     Rings* rings_ = nullptr;
     std::string_view write_refusal_;
     NearReads near_reads_;
     // The unanswered writes of each connection, from the first bounded read on.
     std::optional<std::unordered_map<uint64_t, size_t>> writing_;
-    std::vector<Departure> batch_;  // reused
+    std::vector<Flight*> leaving_;  // these two keep their memory for send_waiting()
+    std::vector<replica::SharedRun> runs_;
     bool awake_ = false;
     uint64_t next_serial_ = 1;
     size_t stranded_ = 0;  // at the last tick
     std::map<execute::StreamId, Held> held_;
     std::set<execute::StreamId> unsettled_;  // of these, some may go on
     size_t parked_ = 0;
+    size_t uncounted_ = 0;  // followers of this turn, which commands_ lacks
     ScriptHabits habits_;
     std::unordered_map<uint64_t, Followed> followed_;  // by stream
     Counter &commands_, &resent_, &unknown_, &unavailable_, &overdue_, &moved_;

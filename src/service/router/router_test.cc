@@ -66,11 +66,11 @@ public:
     std::map<int, execute::Outcome> outcomes;
 
     bool forward(NodeId to, const replica::ForwardHead& head,
-                 const std::vector<Departure>& commands) override {
+                 std::span<const replica::SharedRun> runs) override {
         if (!reachable) return false;
         Forwarding f{to, head, {}};
-        for (const auto& c : commands)
-            f.commands.push_back({c.ticket, c.sequence, c.remaining_ms, *c.command});
+        for (const auto& run : runs)
+            f.commands.insert(f.commands.end(), run->begin(), run->end());
         sent.push_back(std::move(f));
         return true;
     }
@@ -91,6 +91,28 @@ public:
                  Duration remaining = seconds(5)) {
         submit(name, on_key(op, key), remaining, stream);
         shard.touch();
+    }
+    // The commands get the names from `first` on, and share one flight.
+    void pipeline(int first, int count, kv::Op op) {
+        const execute::StreamId stream(1);
+        router->execute(
+            {on_key(op, "k"), {}, seconds(1), stream, true}, [=, this](execute::Outcome outcome) {
+                const int name = first + static_cast<int>(outcome.follower);
+                EXPECT_TRUE(outcomes.emplace(name, std::move(outcome)).second) << "completed twice";
+            });
+        for (int label = 1; label < count; ++label) {
+            kv::Command next = on_key(op, "k");
+            EXPECT_TRUE(router->follow(stream, next, execute::bytes_of(next), label));
+        }
+    }
+    // The capacity of a run follows the traffic before it.
+    void warm_up() {
+        for (int name = 100; name < 120; ++name)
+            read(name, 9);
+        turn();
+        for (size_t i = 0; i < 20; ++i)
+            answer(sent.at(0), i, Kind::Done);
+        sent.clear();
     }
     void write(int name, uint64_t stream = 1) { command(name, kv::Op::Set, "k", stream); }
     void read(int name, uint64_t stream = 1) { command(name, kv::Op::Get, "k", stream); }
@@ -126,6 +148,59 @@ private:
     }
     bool awake_ = false;
 };
+
+TEST(Router, AnswersTheCommandsOfAFlightOnceInAnyOrder) {  // R10
+    std::array<size_t, 4> order{0, 1, 2, 3};
+    do {
+        Bench b;
+        b.warm_up();
+        b.read(0, 2);  // it stays unanswered, so the places behind it stay too
+        b.pipeline(1, 4, kv::Op::Set);
+        b.turn();
+        for (const size_t i : order) {
+            EXPECT_FALSE(b.done(1 + static_cast<int>(i)));
+            for (int copy = 0; copy < 2; ++copy)
+                b.answer(b.sent.at(0), 1 + i, i == 2 ? Kind::Busy : Kind::Done);
+            EXPECT_EQ(b.text(1 + static_cast<int>(i)),
+                      i == 2 ? std::string(execute::kBusyLeader) : "");
+        }
+        b.answer(b.sent.at(0), 0, Kind::Done);
+        EXPECT_EQ(b.router->in_flight(), 0u);
+    } while (std::ranges::next_permutation(order).found);
+}
+
+TEST(Router, SendsTheRestOfAFlightAgainWithoutTheReadThatItHasOvertaken) {  // R3, R10
+    Bench b;
+    b.warm_up();
+    b.read(0);
+    b.pipeline(1, 3, kv::Op::Set);
+    b.turn();
+    b.answer(b.sent.at(0), 1, Kind::Done);
+    b.answer(b.sent.at(0), 2, Kind::NotLeader, kB);
+    b.answer(b.sent.at(0), 3, Kind::NotLeader, kB);
+    b.run_for(seconds(2));
+    EXPECT_EQ(b.sent.at(1).sequences(), (std::vector<uint64_t>{2, 3}));
+    EXPECT_EQ(b.text(0), execute::kTryAgain);
+    EXPECT_EQ(b.text(2), execute::kUnknown);
+    EXPECT_EQ(b.text(3), execute::kUnknown);
+}
+
+TEST(Router, LetsNoCommandFollowToAnotherGroupOrBehindAnotherRequest) {  // R10
+    Bench b;
+    b.warm_up();
+    const auto follows = [&](kv::Command next, uint64_t stream) {
+        return b.router->follow(execute::StreamId(stream), next, execute::bytes_of(next), 9);
+    };
+    b.pipeline(1, 2, kv::Op::Set);
+    EXPECT_FALSE(follows(on_key(kv::Op::Set, "q:k"), 1));
+    EXPECT_FALSE(follows(on_key(kv::Op::Get, "k"), 1));
+    EXPECT_FALSE(follows(on_key(kv::Op::Set, "k"), 2));
+    b.read(3);
+    EXPECT_FALSE(follows(on_key(kv::Op::Set, "k"), 1));
+    b.pipeline(4, 2, kv::Op::Set);
+    b.turn();
+    EXPECT_FALSE(follows(on_key(kv::Op::Set, "k"), 1));
+}
 
 TEST(Router, AReadThatTakesTooLongIsNoMissingLeader) {
     Bench b;

@@ -77,9 +77,9 @@ void ScriptHabits::note(const kv::Command& command, bool has_left) {
 
 void Router::begin_script(Flight& f) {
     if (!catalogue_->has_crossing_scripts ||
-        !(kv::runs_script(f.command) || std::ranges::any_of(f.command.batch, kv::runs_script)))
+        !(kv::runs_script(f.command()) || std::ranges::any_of(f.command().batch, kv::runs_script)))
         return;
-    if (habits_.stays(f.command, holders_.size() == 1)) {
+    if (habits_.stays(f.command(), holders_.size() == 1)) {
         f.script = Script::Followed;
         ++followed_[f.stream.value].scripts;
     } else {
@@ -107,7 +107,7 @@ bool Router::follow_script(Flight& f, const kv::Reply& reply) {
     const bool has_left = kv::leaves_group(reply);
     if (f.script == Script::Alone) held_.at(f.stream).served = shard_.clock().now();
     if (has_left || (f.script == Script::Alone && reply.kind != kv::Reply::Kind::Error))
-        habits_.note(f.command, has_left);
+        habits_.note(f.command(), has_left);
     if (!has_left) return false;
     const bool is_last =
         f.script == Script::Alone ||
@@ -118,7 +118,7 @@ bool Router::follow_script(Flight& f, const kv::Reply& reply) {
         return true;
     }
     f.note_progress(shard_.clock().now());
-    Parked what{f.deadline, f.stream, std::move(f.command), std::move(f.done), std::move(f.demand)};
+    Parked what{f.deadline, f.stream, f.command(), std::move(f.done), std::move(f.demand)};
     what.has_left_group = true;
     park(f.serial, std::move(what));
     return true;

@@ -8,9 +8,9 @@
 
 namespace asterias::xxh3 {
 
-std::string hex64(std::string_view bytes) {
-    return to_hex(big_endian(XXH3_64bits(bytes.data(), bytes.size())));
-}
+uint64_t hash64(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
+
+std::string hex64(std::string_view bytes) { return to_hex(big_endian(hash64(bytes))); }
 
 std::string raw128(std::string_view bytes) {
     const XXH128_hash_t hash = XXH3_128bits(bytes.data(), bytes.size());

@@ -27,6 +27,7 @@ public:
     // The choice, without a token.
     std::string text() const;
 
+    bool has_choice() const { return chosen_ != nullptr; }
     // Null if nothing is chosen.
     WishPtr wish() { return chosen_ ? renewed_wish() : nullptr; }
     // For one request with words of its own. Errors: those of dial::parse_words().

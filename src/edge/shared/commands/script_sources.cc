@@ -96,7 +96,7 @@ void ScriptSources::cache(const Bytes& digest, const kv::Reply& source) {
         cache_.clear();
         cached_bytes_ = 0;
     }
-    const Cached& cached = cache_[digest] = {kv::attachment_of(source), gateway_.now()};
+    const Cached& cached = cache_[digest.compact()] = {kv::attachment_of(source), gateway_.now()};
     cached_bytes_ += kCachedEntryBytes + cached.attachment.size();
 }
 

@@ -24,6 +24,7 @@ public:
     bool lets_pass(const kv::Command& command) const {
         return held_.empty() && !kv::uses_scripts(command);
     }
+    bool holds_any() const { return !held_.empty(); }
     // As execute::Strategy::execute().
     void execute(execute::Request&& request, execute::Completion&& done);
 

@@ -109,7 +109,7 @@ void Notes::record_present(bool failed) {
     drop();
 }
 
-void Notes::answered(const Noted& noted, bool failed) {
+[[gnu::flatten]] void Notes::answered(const Noted& noted, bool failed) {
     record(*noted.spec, std::string_view(notes_).substr(notes_done_, noted.note_bytes),
            micros_since(noted.began), noted.failed || failed);
     notes_done_ += noted.note_bytes;

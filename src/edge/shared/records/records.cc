@@ -23,6 +23,11 @@ bool names_secret(std::string_view name) {
     return false;
 }
 
+bool may_have_secrets(const resp::CommandSpec& spec) {
+    return spec.by != resp::CommandClass::Keyed || spec.id == resp::CommandId::JobRun ||
+           spec.id == resp::CommandId::JobCron;
+}
+
 char* put_number(char* to, size_t number) {
     const auto n = static_cast<uint32_t>(std::min<size_t>(number, UINT32_MAX));
     std::memcpy(to, &n, sizeof n);
@@ -53,6 +58,7 @@ private:
 
 Secrets::Secrets(const resp::CommandSpec& spec, const resp::Request& request) {
     using resp::CommandId;
+    if (!may_have_secrets(spec)) return;
     if (spec.id == CommandId::Auth) {
         from_ = 1;
     } else if (spec.id == CommandId::AclSetUser || spec.id == CommandId::AclDryRun ||
@@ -85,24 +91,36 @@ void Secrets::look_at_hello(const resp::Request& request) {
 }
 
 // The number of all arguments; of each that is kept its length and the beginning.
-void append_note(std::string& out, const resp::CommandSpec& spec, const resp::Request& request) {
-    const size_t kept = request.size() <= kArgumentsMax ? request.size() : kArgumentsMax - 1;
-    const Secrets secrets(spec, request);
-    size_t most = sizeof(uint32_t) + kept * (sizeof(uint32_t) + kRecordsRedacted.size());
-    for (size_t i = 0; i < kept; ++i)
-        most += std::min(request[i].size(), kArgumentBytesMax);
+static void append_words(std::string& out, std::span<const Bytes> kept, size_t all) {
     const size_t before = out.size();
-    out.resize_and_overwrite(before + most, [&](char* begin, size_t) {
-        char* to = put_number(begin + before, request.size());
-        for (size_t i = 0; i < kept; ++i) {
-            const bool value = spec.id == resp::CommandId::ConfigSet && i >= 3 && i % 2 == 1;
-            const bool hidden = secrets.covers(i) || (value && names_secret(request[i - 1].view()));
-            const std::string_view text = hidden ? kRecordsRedacted : request[i].view();
+    const size_t most = sizeof(uint32_t) + kept.size() * (sizeof(uint32_t) + kArgumentBytesMax);
+    out.resize_and_overwrite(before + most, [=](char* begin, size_t) {
+        char* to = put_number(begin + before, all);
+        for (const Bytes& word : kept) {
+            const std::string_view text = word.view();
             to = put_number(to, text.size());
             to += text.copy(to, kArgumentBytesMax);
         }
         return static_cast<size_t>(to - begin);
     });
+}
+
+[[gnu::noinline]] static void append_redacted(std::string& out, const resp::CommandSpec& spec,
+                                              const resp::Request& request, size_t kept) {
+    const Secrets secrets(spec, request);
+    resp::Request shown;
+    for (size_t i = 0; i < kept; ++i) {
+        const bool value = spec.id == resp::CommandId::ConfigSet && i >= 3 && i % 2 == 1;
+        const bool hidden = secrets.covers(i) || (value && names_secret(request[i - 1].view()));
+        shown.push_back(Bytes::literal(hidden ? kRecordsRedacted : request[i].view()));
+    }
+    append_words(out, shown.arguments(), request.size());
+}
+
+void append_note(std::string& out, const resp::CommandSpec& spec, const resp::Request& request) {
+    const size_t kept = request.size() <= kArgumentsMax ? request.size() : kArgumentsMax - 1;
+    if (may_have_secrets(spec)) return append_redacted(out, spec, request, kept);
+    append_words(out, request.arguments().first(kept), request.size());
 }
 
 std::string note_of(const resp::CommandSpec& spec, const resp::Request& request) {

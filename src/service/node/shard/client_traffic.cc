@@ -9,6 +9,7 @@ CommandTraffic::CommandTraffic(ShardContext& context, const CatalogueFollower& c
                                ReplicaSet& replicas, const Peers& peers)
     : context_(context),
       shard_(context.shard),
+      here_(shard_.id()),
       catalogue_(catalogue),
       replicas_(replicas),
       peers_(peers),
@@ -20,60 +21,49 @@ CommandTraffic::CommandTraffic(ShardContext& context, const CatalogueFollower& c
 // A frame holds the largest command behind all that may come before it.
 static_assert(router::kCommandBytesMax + 2 * rpc::kBodyBytesGoal < rpc::kFrameBytesMax);
 
-bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
-                             const std::vector<router::Departure>& commands) {
-    const auto stream_of = [told = catalogue_.known()->level >=
-                                   kv::Level::Overtaking](const router::Departure& c) {
-        return told ? c.stream.value % UINT64_MAX + 1 : 0;
-    };
-    if (to != context_.identity.node) {
-        std::vector<rpc::LinkedFrame> frames;
-        for (size_t i = 0; i < commands.size();) {
-            rpc::LinkedFrame& b = frames.emplace_back((commands.size() - i) * 64);
-            replica::write_head(b.body(), head);
-            for (; i < commands.size() && b.body_bytes() < rpc::kBodyBytesGoal; ++i) {
-                const auto& c = commands[i];
-                replica::write_forwarded(b.body(), c.ticket, c.sequence, c.remaining_ms, *c.command,
-                                         stream_of(c));
-                if (head.epoch == replica::kNearEpoch)
-                    replica::write_freshness(b.body(), c.freshness);
-            }
+bool CommandTraffic::send(NodeId to, const replica::ForwardHead& head,
+                          std::span<const replica::SharedRun> runs) {
+    const bool has_streams = catalogue_.known()->level >= kv::Level::Overtaking;
+    size_t commands = 0;
+    for (const replica::SharedRun& run : runs)
+        commands += run->size();
+    std::vector<rpc::LinkedFrame> frames;
+    for (size_t left = commands; const replica::SharedRun& run : runs)
+        for (const replica::Forwarded& c : *run) {
+            if (frames.empty() || frames.back().body_bytes() >= rpc::kBodyBytesGoal)
+                replica::write_head(frames.emplace_back(left * 64).body(), head);
+            wire::Writer& out = frames.back().body();
+            replica::write_forwarded(out, c.ticket, c.sequence, c.remaining_ms, c.command,
+                                     has_streams ? c.stream : 0);
+            if (head.epoch == replica::kNearEpoch) replica::write_freshness(out, c.freshness);
+            --left;
         }
-        // One way at a time (endpoint.h): when it ends, the router begins a new epoch.
-        const bool around = peers_.is_relayed(to);
-        const auto lane = around ? rpc::Lane::Relay : lane_of(head.group);
-        if (context_.endpoint.send(to, lane, rpc::FrameType::Forward, frames)) {
-            if (around) relayed_commands_.add(commands.size());
-            return true;
-        }
-        context_.endpoint.relay(to);
-        return false;
-    }
-    const Instant now = shard_.clock().now();
-    const ShardId here = shard_.id();
-    const session::SessionId session{to, context_.identity.incarnation, head.session_shard};
-    const auto request_of = [&](const router::Departure& c) {
-        return replica::Incoming{.origin = {here, 0, c.ticket, head.epoch},
-                                 .session = session,
-                                 .low_water = head.low_water,
-                                 .sequence = c.sequence,
-                                 .deadline = now + milliseconds(c.remaining_ms),
-                                 .command = *c.command,
-                                 .given_up = head.given_up,
-                                 .stream = stream_of(c),
-                                 .freshness = c.freshness};
-    };
-    // A replica never calls the router from submit(), so `commands` stay valid.
-    if (replica::Replica* const replica =
-            context_.is_home_of(head.group) ? replicas_.find(head.group) : nullptr) {
-        for (const auto& c : commands)
-            replica->submit(request_of(c));
+    // One way at a time (endpoint.h): when it ends, the router begins a new epoch.
+    const bool around = peers_.is_relayed(to);
+    const auto lane = around ? rpc::Lane::Relay : lane_of(head.group);
+    if (context_.endpoint.send(to, lane, rpc::FrameType::Forward, frames)) {
+        if (around) relayed_commands_.add(commands);
         return true;
     }
+    context_.endpoint.relay(to);
+    return false;
+}
+
+bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
+                             std::span<const replica::SharedRun> runs) {
+    if (to != context_.identity.node) return send(to, head, runs);
+    const replica::Origin origin{shard_.id(), 0, 0, head.epoch};
+    const session::SessionId session{to, context_.identity.incarnation, head.session_shard};
     std::vector<replica::Incoming> requests;
-    requests.reserve(commands.size());
-    for (const auto& c : commands)
-        requests.push_back(request_of(c));
+    requests.reserve(runs.size());
+    for (const replica::SharedRun& run : runs) {
+        replica::Incoming request(origin, session, head, run, shard_.clock().now());
+        if (catalogue_.known()->level >= kv::Level::Overtaking)
+            requests.push_back(std::move(request));
+        else
+            std::move(request).split(
+                [&](replica::Incoming&& one) { requests.emplace_back(std::move(one)).stream = 0; });
+    }
     deliver(head.group, std::move(requests));
     return true;
 }
@@ -87,26 +77,35 @@ rpc::Lane CommandTraffic::lane_of(GroupId group) const {
 void CommandTraffic::receive_commands(const rpc::Peer& from, const Bytes& body) {
     wire::Reader in(body);
     const auto head = replica::read_head(in);
-    const Instant now = shard_.clock().now();
-    std::vector<replica::Incoming> requests;
+    std::vector<replica::SharedRun> runs;
     while (in.ok() && !in.at_end()) {
+        const size_t before = in.remaining();
         auto f = replica::read_forwarded(in);
         if (!in.ok()) break;
-        requests.emplace_back(replica::Origin{shard_.id(), from.link.value, f.ticket, head.epoch},
-                              session::SessionId{from.node, from.incarnation, head.session_shard},
-                              head.low_water, f.sequence, now + milliseconds(f.remaining_ms),
-                              std::move(f.command));
-        requests.back().given_up = head.given_up;
-        requests.back().stream = f.stream;
-        if (head.epoch == replica::kNearEpoch)
-            requests.back().freshness = replica::read_freshness(in);
+        if (head.epoch == replica::kNearEpoch) f.freshness = replica::read_freshness(in);
+        f.bytes = execute::bytes_of(f.command);
+        // A large command would leave the rest of a long run unused.
+        const size_t most = runs.empty() ? replica::kRunCommandsMost : 4 * runs.back()->size();
+        const size_t expected = std::min(before / (before - in.remaining()), most);
+        replica::run_for(runs, f.bytes, expected).push_back(std::move(f));
     }
     // A frame that decodes in part was made by a broken peer: nothing of it is done.
     if (!in.ok()) return context_.bad_bodies.add();
     // Nothing is evaluated whose answer would find no room: a replica of another shard cannot ask.
-    if (!context_.is_home_of(head.group) && !context_.endpoint.has_room(from.link))
-        for (auto& request : requests)
-            request.turn_away();
+    const bool has_room = context_.is_home_of(head.group) || context_.endpoint.has_room(from.link);
+    const replica::Origin origin{shard_.id(), from.link.value, 0, head.epoch};
+    const session::SessionId session{from.node, from.incarnation, head.session_shard};
+    std::vector<replica::Incoming> requests;
+    requests.reserve(runs.size());
+    for (replica::SharedRun& run : runs) {
+        replica::Incoming request(origin, session, head, std::move(run), shard_.clock().now());
+        if (has_room)
+            requests.push_back(std::move(request));
+        else
+            std::move(request).split([&](replica::Incoming&& one) {
+                requests.emplace_back(std::move(one)).turn_away();
+            });
+    }
     deliver(head.group, std::move(requests));
 }
 
@@ -124,7 +123,9 @@ void CommandTraffic::submit_here(GroupId group, std::vector<replica::Incoming> r
         if (replica)
             replica->submit(std::move(request));
         else
-            answer(group, request.origin, {replica::Answer::Kind::NotLeader, {}, {}, {}, {}});
+            std::move(request).split([&](const replica::Incoming& one) {
+                answer(group, one.origin, {replica::Answer::Kind::NotLeader, {}, {}, {}, {}});
+            });
     }
 }
 
@@ -132,7 +133,7 @@ void CommandTraffic::submit_here(GroupId group, std::vector<replica::Incoming> r
 
 void CommandTraffic::answer(GroupId group, const replica::Origin& origin,
                             replica::Answer&& answer) {
-    if (origin.shard == shard_.id()) return answer_here(group, origin, std::move(answer));
+    if (origin.shard == here_) return answer_here(group, origin, std::move(answer));
     for_siblings_[origin.shard].push_back({group, origin, std::move(answer)});
 }
 
@@ -144,13 +145,14 @@ void CommandTraffic::hand_to_siblings() {
         });
 }
 
-void CommandTraffic::answer_here(GroupId group, const replica::Origin& origin,
-                                 replica::Answer&& answer) {
-    replica::Answered answered{origin.ticket, origin.epoch, std::move(answer)};
+[[gnu::always_inline]] inline void CommandTraffic::answer_here(GroupId group,
+                                                               const replica::Origin& origin,
+                                                               replica::Answer&& answer) {
     if (origin.link == 0)
-        for_router_.emplace_back(group, std::move(answered));
+        for_router_.emplace_back(group, origin, std::move(answer));
     else
-        answers_out_[{origin.link, group}].push_back(std::move(answered));
+        answers_out_[{origin.link, group}].emplace_back(origin.ticket, origin.epoch,
+                                                        std::move(answer));
 }
 
 // Answers may make clients of this node send more, which may make more answers.

@@ -21,7 +21,7 @@ public:
 
     // The side of the gateway.
     bool forward(NodeId to, const replica::ForwardHead& head,
-                 const std::vector<router::Departure>& commands) override;
+                 std::span<const replica::SharedRun> runs) override;
     void wake_router() override { router_awake_ = true; }
     void want_keyspace(kv::Facet facet) override;
     bool router_awake() const { return router_awake_; }
@@ -55,9 +55,14 @@ private:
     struct ForRouter {
         GroupId group;
         replica::Answered answered;
+
+        ForRouter(GroupId of, const replica::Origin& origin, replica::Answer&& answer)
+            : group(of), answered{origin.ticket, origin.epoch, std::move(answer)} {}
     };
 
     rpc::Lane lane_of(GroupId group) const;
+    bool send(NodeId to, const replica::ForwardHead& head,
+              std::span<const replica::SharedRun> runs);
     void hand_to_router();
     void hand_to_siblings();
     void deliver(GroupId group, std::vector<replica::Incoming> requests);
@@ -68,6 +73,7 @@ private:
 
     ShardContext& context_;
     port::Shard& shard_;
+    const ShardId here_;
     const CatalogueFollower& catalogue_;
     ReplicaSet& replicas_;
     const Peers& peers_;

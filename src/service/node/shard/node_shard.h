@@ -114,7 +114,7 @@ private:
     void send_snapshot_reply(NodeId to, const replica::SnapshotReply& reply) override {
         raft_.send_snapshot_reply(to, reply);
     }
-    void answer(GroupId group, const replica::Origin& origin, replica::Answer answer) override {
+    void answer(GroupId group, const replica::Origin& origin, replica::Answer&& answer) override {
         commands_.answer(group, origin, std::move(answer));
     }
     bool has_room(const replica::Origin& origin) const override {

@@ -76,6 +76,7 @@ struct Options {
     uint64_t journal_segment_bytes = 64 * 1024 * 1024;
     uint64_t journal_slice_bytes = 1024 * 1024;        // at most half a segment
     uint64_t journal_flush_bytes = 256 * 1024 * 1024;  // a larger journal triggers an engine flush
+    size_t round_commands_max = SIZE_MAX;              // see replica::Parts
     uint64_t compact_entries = 1000;                   // minimum entries per log compaction
     size_t replica_queue_max = 100'000;  // commands per group that wait for evaluation
     size_t replica_queue_bytes_max = 64 * 1024 * 1024;

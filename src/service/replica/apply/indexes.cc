@@ -56,7 +56,7 @@ port::Task<Result<void>> Indexes::load(bool born) {
 void Indexes::note(const kv::Write& write) {
     if (write.key[0] == static_cast<uint8_t>(kv::Space::Deadlines)) return rows_.del(write.key);
     key_counter_.note(write, made_);
-    add(made_);
+    if (!made_.empty()) add(made_);
     if (const int64_t at = kv::due_of(write.record.view())) {
         rows_.put(kv::deadline_key(group_, at, write.key), {});
         noted_(at);

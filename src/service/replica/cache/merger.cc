@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "wire/xxh3/xxh3.h"
+
 namespace asterias::replica {
 namespace {
 
@@ -40,7 +42,7 @@ kv::Write Merger::add(kv::Write&& write, std::vector<kv::Write>& writes) {
     if (!added.until.empty()) kept_ = writes.size();
     if (!added.until.empty() || !may_be_merged(added)) return {};
     if (2 * used_ >= slots_.size()) grow();
-    const auto hash = static_cast<uint32_t>(std::hash<Bytes>{}(added.key));
+    const auto hash = static_cast<uint32_t>(xxh3::hash64(added.key.view()));
     const size_t mask = slots_.size() - 1;
     size_t at = hash & mask;
     while (slots_[at].end != 0 &&

@@ -6,16 +6,13 @@
 #include "base/mutant.h"
 #include "core/store/items.h"
 #include "facet/types/types.h"
+#include "wire/xxh3/xxh3.h"
 
 namespace asterias::replica {
 namespace {
 
 constexpr size_t kSlotsLeast = 16;
 constexpr size_t kUndividedSlotsMost = 16 * 1024, kSegments = 1024;
-
-uint32_t hash_of(std::string_view key) {
-    return static_cast<uint32_t>(std::hash<std::string_view>{}(key));
-}
 
 auto& segment_of(auto& segments, uint32_t hash) {
     return segments[uint64_t{hash} * segments.size() >> 32];
@@ -54,6 +51,27 @@ Bytes in_space(kv::Space space, std::string_view rest) {
 
 RecordTable::RecordTable() : segments_(1) {}
 
+uint32_t RecordTable::hash_of(std::string_view key) {
+    return static_cast<uint32_t>(xxh3::hash64(key));
+}
+
+void RecordTable::prefetch(std::span<const uint32_t> hashes) const {
+    for (const uint32_t hash : hashes)
+        if (const auto slots = segment_of(segments_, hash).slots; !slots.empty())
+            __builtin_prefetch(&slots[hash & (slots.size() - 1)]);
+    for (const uint32_t hash : hashes) {
+        const auto slots = segment_of(segments_, hash).slots;
+        for (size_t at = hash; !slots.empty(); ++at) {
+            const Slot& slot = slots[at & (slots.size() - 1)];
+            if (slot.text.empty()) break;
+            if (slot.hash != hash) continue;
+            __builtin_prefetch(slot.text.data());
+            __builtin_prefetch(slot.text.data() + slot.text.size() - 1);
+            break;
+        }
+    }
+}
+
 bool RecordTable::Segment::is_shared() {
     if (was_lent && memory.use_count() <= 1) was_lent = false;
     return was_lent;
@@ -64,7 +82,8 @@ RecordTable::Slot& RecordTable::Segment::place_of(std::string_view key, uint32_t
     for (size_t at = hash;; ++at) {
         Slot& slot = slots[at & (slots.size() - 1)];
         if (slot.text.empty()) return slot;
-        if (slot.hash == hash && slot.text.view().substr(0, slot.key_bytes) == key) return slot;
+        if (slot.hash == hash && std::string_view(slot.text.view().data(), slot.key_bytes) == key)
+            return slot;
     }
 }
 
@@ -330,6 +349,12 @@ void Overlay::clear() {
 // --- reading -------------------------------------------------------------------------------------
 
 RecordTable& Overlay::table_of(std::string_view key) {
+    const auto first = tables_.begin();  // of the database 0, which most clients use
+    return first != tables_.end() && first->first == table_number(key) ? first->second.records
+                                                                       : add_table(key);
+}
+
+[[gnu::noinline]] RecordTable& Overlay::add_table(std::string_view key) {
     const auto [it, is_new] = tables_.try_emplace(table_number(key));
     if (is_new)
         it->second.prefix =
@@ -337,7 +362,7 @@ RecordTable& Overlay::table_of(std::string_view key) {
     return it->second.records;
 }
 
-std::optional<Known> Overlay::find(const Bytes& key) {
+[[gnu::flatten]] std::optional<Known> Overlay::find(const Bytes& key) {
     auto known =
         is_record(key.view()) ? table_of(key.view()).find(key.view()) : elements_.find(key.view());
     memory_.hits_ += known.has_value();
@@ -345,6 +370,14 @@ std::optional<Known> Overlay::find(const Bytes& key) {
     for (auto f = flushed_.rbegin(); f != flushed_.rend(); ++f)
         if (f->key <= key && key < f->until) return Known{f->index, {}};
     return std::nullopt;
+}
+
+const RecordTable* Overlay::large_table(uint16_t database) const {
+    constexpr size_t kLargeBytes = size_t{12} * 1024 * 1024;
+    const auto found = tables_.find(database);
+    return found != tables_.end() && found->second.records.bytes() >= kLargeBytes
+               ? &found->second.records
+               : nullptr;
 }
 
 bool Overlay::is_unwritten(const Bytes& key) {

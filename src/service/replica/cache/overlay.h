@@ -44,6 +44,9 @@ public:
 
     Loan lend();
     std::optional<Known> find(std::string_view key);
+    // Starts loading the records of the keys with these hashes into the processor's cache.
+    void prefetch(std::span<const uint32_t> hashes) const;
+    static uint32_t hash_of(std::string_view key);
     // Returns the table's copy of the key, followed by the value. It lasts until the next change.
     const Bytes& put(std::string_view key, std::string_view value, LogIndex index);
     // As in Pages, by slots.
@@ -167,6 +170,8 @@ public:
 
     // nullopt: the engine knows.
     std::optional<Known> find(const Bytes& key);
+    // Returns the records of this database, if they are too many for the processor's cache.
+    const RecordTable* large_table(uint16_t database) const;
     // A write of the key has not reached the engine yet.
     bool is_unwritten(const Bytes& key);
     size_t unwritten() const { return unwritten_.size() + flushed_.size(); }
@@ -211,6 +216,7 @@ private:
     };
 
     RecordTable& table_of(std::string_view key);
+    RecordTable& add_table(std::string_view key);  // unless it exists
     void remove_range(const kv::Write& write, LogIndex index);
     void forget_collection(const Bytes& garbage_key);
     Frozen freeze_cached(const std::vector<Bytes>& prefixes, bool cached) const;

@@ -171,7 +171,9 @@ Pages::Map::iterator Pages::page_of(std::string_view key) {
     if (recent && !Less()(sought, (*recent)->first) && key < (*recent)->second.to.view())
         return *recent;
     auto it = pages_.upper_bound(sought);
-    if (it == pages_.begin() || key >= (--it)->second.to.view()) return pages_.end();
+    if (it == pages_.begin()) return pages_.end();
+    (--it)->second.page.prefetch();
+    if (key >= it->second.to.view()) return pages_.end();
     recent = it;
     return it;
 }
@@ -346,10 +348,15 @@ void Pages::rewrite(Map::iterator it, std::span<const kv::Write> writes, LogInde
 }
 
 bool Pages::put(std::span<const kv::Write> writes, LogIndex index) {
+    constexpr size_t kDenseFrom = 32;
     bool at_edge = false;
-    while (!writes.empty()) {
+    for (auto it = pages_.end(); !writes.empty();) {
         const Bytes& first = writes.front().key;
-        auto it = page_of(first.view());
+        // Many writes often go on in one of the next pages.
+        for (int steps = 3; steps > 0 && it != pages_.end() && it->second.to <= first; --steps)
+            ++it;
+        if (it == pages_.end() || it->second.to <= first || first < it->first.key)
+            it = page_of(first.view());
         if (it == pages_.end())
             it = insert(at_or_behind(first.view()), first.compact(), {kv::next_key(first)});
         Range& range = it->second;
@@ -367,7 +374,10 @@ bool Pages::put(std::span<const kv::Write> writes, LogIndex index) {
         range.index = index;
         range.used = true;
         if (!left.empty()) rewrite(it, left, index);
-        if (size_before == 0 || range.page.size() < size_before) join_neighbours(it);
+        const bool may_join = (size_before == 0 || range.page.size() < size_before) &&
+                              range.page.pair_bytes() <= kPageBytesSmall;
+        if (may_join) join_neighbours(it);
+        if (may_join || writes.size() < kDenseFrom) it = pages_.end();
     }
     return at_edge;
 }

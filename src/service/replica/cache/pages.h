@@ -72,6 +72,12 @@ public:
     // that takes a new page. Requires: the key lies in the range of the page.
     bool change(std::string_view key, std::string_view value);
 
+    // Starts loading what a search reads first, so that its cache misses overlap.
+    void prefetch() const {
+        __builtin_prefetch(text_.data());
+        for (size_t quarter = 1; quarter < 4; ++quarter)
+            __builtin_prefetch(slots() + size_ * quarter / 4);
+    }
     bool has_large() const { return !large_.empty(); }
     size_t pair_bytes() const { return pair_bytes_; }  // without a large value
     // The size of its buffers, which change() does not change.

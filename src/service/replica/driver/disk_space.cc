@@ -57,7 +57,7 @@ bool DiskSpace::journal_has(size_t bytes) const {
 }
 
 bool DiskSpace::refuses(const Incoming& request, const Round& round) const {
-    if (catalogue::needs_space(request.command)) return true;
+    if (catalogue::needs_space(*request.command)) return true;
     return request.sequence && !journal_has(round.bytes + 2 * request.bytes);
 }
 

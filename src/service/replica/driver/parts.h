@@ -15,7 +15,7 @@
 #include "port/engine.h"
 #include "port/shard.h"
 #include "service/execute/execute.h"
-#include "service/forward/codec.h"
+#include "service/forward/run.h"
 #include "service/replica/driver/log_budget.h"
 #include "service/replica/limits.def"
 #include "service/replica/snapshot/snapshot_send.h"
@@ -37,17 +37,51 @@ struct Origin {
     uint64_t epoch = 0;
 };
 
+extern const kv::Command kNoCommand;
+
+// A command at a replica, with the commands that follow it in its run. Only the leader's queue
+// holds a request with such a rest.
 struct Incoming {
+    Incoming() = default;
+    // Stands at the first command of the run. The ticket of `from` is ignored.
+    Incoming(const Origin& from, const session::SessionId& of, const ForwardHead& head,
+             SharedRun run, Instant now);
+
+    // Moves on to the first command of `rest`.
+    void advance();
+    // Returns a copy without the rest.
+    Incoming alone() const;
+    // Calls `take` with one request for each command.
+    template <typename Take>
+    void split(Take take) && {
+        for (; !rest.empty(); advance())
+            take(alone());
+        take(std::move(*this));
+    }
+    void set_command(kv::Command other);
+    void turn_away();
+    Instant deadline_of(const Forwarded& later) const {
+        return received + milliseconds(later.remaining_ms);
+    }
+    static size_t bytes_of(const Forwarded& later) { return sizeof(Incoming) + later.bytes; }
+
     Origin origin;
     session::SessionId session;
     uint64_t low_water = 0;
+    uint64_t given_up = 0;  // the session's highest sequence number with an unknown outcome
+    Instant received;       // by this node
+    std::span<const Forwarded> rest;
+    std::shared_ptr<const void> owner;  // of `command` and `rest`
+    const kv::Command* command = &kNoCommand;
     uint64_t sequence = 0;  // 0 for a read
     Instant deadline;
-    kv::Command command;
+    uint64_t stream = 0;  // see Forwarded::stream
     // Set by turn_away(), which frees the command, if the request or its reply exceeds a limit. The
     // request is refused only in its turn, so that the refusal holds for all its duplicates.
     bool turned_away = false;
-    size_t bytes = 0;  // memory held while queued, set by submit()
+    bool is_prefetched = false;
+    bool has_failed_streak = false;  // so the rest of the run forms no other
+    size_t bytes = 0;                // memory held while queued, without the rest
     // Set by the replica if the command deletes keys that a long read found expired at `now_ms`.
     // The read is then answered with `reply`.
     struct Concluded {
@@ -55,8 +89,6 @@ struct Incoming {
         kv::Reply reply;
     };
     std::optional<Concluded> concluded{};
-    uint64_t given_up = 0;  // the session's highest sequence number with an unknown outcome
-    uint64_t stream = 0;    // see Forwarded::stream
     // Set by the replica: the lane where the request waited, and its evaluation on another thread.
     Lane* lane = nullptr;
     std::shared_ptr<Work> work{};
@@ -72,8 +104,6 @@ struct Incoming {
     Instant arrived{};      // set by the replica
     Freshness freshness{};  // applies to a read in kNearEpoch
     Duration credit{};      // the part of its wait by which `deadline` was put off
-    void turn_away();
-    size_t held() const;  // computes the value for `bytes`
 };
 
 // The services that a replica needs from the node that hosts it.
@@ -87,7 +117,7 @@ public:
     // possibly from inside submit(). A retried request
     // is answered only at its newest origin, and requests open at close() are not answered. Must
     // not call the replica.
-    virtual void answer(GroupId group, const Origin& origin, Answer answer) = 0;
+    virtual void answer(GroupId group, const Origin& origin, Answer&& answer) = 0;
     // Returns false if earlier replies to `origin` are still unsent, so no more should be produced.
     virtual bool has_room(const Origin& origin) const = 0;
     // Sends to a gateway's subscription channel. Messages may be lost. Must not call the replica.
@@ -142,6 +172,7 @@ struct Parts {
     size_t queue_bytes_max = 64 * 1024 * 1024;  // replica-queue-bytes-max
     // Evaluation pauses while this many bytes of replies wait for a commit or a heartbeat round.
     size_t held_replies_max = 16 * 1024 * 1024;  // replica-held-replies-max
+    size_t round_commands_max = SIZE_MAX;        // the simulator ends rounds within runs
     size_t engine_bytes = 1024 * 1024;           // applied writes go to the engine at this size
     // Applying pauses while this many bytes wait for a stalled engine.
     size_t unwritten_bytes_max = kUnwrittenBytesMax;

@@ -68,7 +68,8 @@ bool Replica::is_faulty() const {
 
 void Replica::submit(Incoming&& request) {
     if (request.origin.epoch == kNearEpoch && request.freshness.age_ms)
-        return near_reader_->submit(std::move(request));
+        return std::move(request).split(
+            [this](Incoming&& one) { near_reader_->submit(std::move(one)); });
     evaluator_->submit(std::move(request));
 }
 

@@ -122,7 +122,7 @@ public:
     std::optional<journal::RecoveredGroup> stop_for_recovery();
     recovery::Copy describe_copy() const;
 
-    // A command for the leader. Refused at once when this is none; else it waits in the queue. A
+    // A run for the leader. Refused at once when this is none; else it waits in the queue. A
     // read in kNearEpoch is for any replica.
     void submit(Incoming&& request);
     // A leader gave this node a replica of a higher number, which it does only once no member is on

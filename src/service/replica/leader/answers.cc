@@ -67,11 +67,15 @@ bool Answers::proposed_already(const Incoming& request, Cursor& found) {
 
 void Answers::answer_writes(Proposed& proposal) {
     if (std::exchange(proposal.answered, true)) return;
+    const NodeId self = group_.parts.host.self();
+    const Term term = group_.core->term();
     for (auto& w : proposal.writes) {
-        for (const kv::Published& message : w.published)
-            group_.parts.host.publish(message);
-        w.published.clear();
-        group_.answer(w.origin, group_.done(w.reply, proposal.index));
+        if (!w.published.empty())
+            for (const kv::Published& message : std::exchange(w.published, {}))
+                group_.parts.host.publish(message);
+        Answer answer{Answer::Kind::Done, self, term, proposal.index, {}};
+        copy_reply(w.reply, answer.reply);
+        group_.answer(w.origin, std::move(answer));
     }
 }
 
@@ -152,10 +156,13 @@ void Answers::confirm_read(uint64_t context) {
     const auto it = reads_.find(context);
     if (it == reads_.end()) return;
     const LogIndex commit = group_.core->commit();
+    const NodeId self = group_.parts.host.self();
+    const Term term = group_.core->term();
     for (auto& r : it->second) {
         if (r.depends_on <= commit) {
             held_replies_ -= r.reply.content_bytes();
-            group_.answer(r.origin, group_.done(std::move(r.reply), r.depends_on));
+            group_.answer(r.origin,
+                          {Answer::Kind::Done, self, term, r.depends_on, std::move(r.reply)});
         } else {
             const LogIndex at = r.depends_on;
             waiting_for_commit_.emplace(at, std::move(r));

@@ -185,7 +185,7 @@ BackupViews::BackupViews(Group& group, const Applier& applier)
           "group=\"" + to_string(group.id()) + "\"")) {}
 
 void BackupViews::serve(const Incoming& request) {
-    const kv::Command& command = request.command;
+    const kv::Command& command = *request.command;
     const bool reads_rdb = kv::is_backup_step(command, kv::RdbStep::Keys) ||
                            kv::is_backup_step(command, kv::RdbStep::Functions);
     if (!reads_rdb && command.number >= static_cast<int64_t>(kv::CutStep::Hold))

@@ -10,6 +10,7 @@
 #include "service/replica/leader/locks.h"
 #include "service/replica/leader/offload.h"
 #include "service/replica/leader/queue.h"
+#include "service/replica/leader/run_streak.h"
 #include "service/replica/leader/spans.h"
 #include "service/replica/modes/near_reader.h"
 
@@ -30,7 +31,7 @@ public:
     const HotKeys& hot_keys() const { return hot_keys_; }
     const Leases& leases() const { return leases_; }
 
-    void submit(Incoming&& request);
+    void submit(Incoming&& run);
     void evaluate_queue();
     // At the end of each run: tells the window of bulk groups, and wakes the group that is next.
     void share_window();
@@ -52,6 +53,7 @@ private:
     bool is_spared(const Bytes& data_key) const;  // by expiry and eviction
     ServedKeys served_keys(const kv::Command& command) const;
 
+    bool passes_queue(const Incoming& request);
     bool may_evaluate();
     Round begin_round();
     void recall();
@@ -64,6 +66,11 @@ private:
     bool has_room(size_t bytes, const Round& round) const;
     bool fence(const Incoming& request, Round& round);
     Step take_head(Round& round);
+    bool is_calm(const Incoming& head, const Round& round);
+    bool needs_no_check(const Incoming& head, const Round& round);
+    Step evaluate_admitted(Incoming& head, Round& round);
+    Step evaluate_found(Incoming& request, LogIndex depends_on, Round& round,
+                        kv::MarkWrites&& marks);
     Step evaluate_one(Incoming& request, Round& round);
     Step evaluate_in_share(Incoming& request, uint16_t application, Round& round);
     Step wait_for_locks(Incoming& request, Need need, Round& round);
@@ -86,11 +93,13 @@ private:
     void follow_era();
     void conclude_step(const kv::Command& command, kv::Evaluation& evaluation,
                        Weight& weight) const;
-    bool window_takes(const session::SessionId& id, const kv::Evaluation& evaluation,
+    bool window_takes(const session::SessionId& id, const kv::Reply& reply,
                       const Round& round) const;
     void log_effects(std::vector<kv::Write>& writes, NewCollections fresh, Round& round);
     void log_write(const Incoming& request, kv::Evaluation&& evaluation, NewCollections fresh,
                    Round& round);
+    void log_reply(const Incoming& request, kv::Reply&& reply, Round& round);
+    void log_streak(Round& round);
 
     Group& group_;
     Applier& applier_;
@@ -110,6 +119,8 @@ private:
     Spans spans_;
     Recorder recorder_;
     HotKeys hot_keys_;
+    RunStreak streak_;
+    bool is_run_checked_ = false;  // is_calm() held for an earlier command of the head's run
     WriteTally tally_;
     catalogue::Boundary proposed_bounds_;
     LogIndex bounds_since_;  // the entry that has them, or 0 if this leader proposed none

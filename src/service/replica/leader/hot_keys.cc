@@ -9,7 +9,7 @@ namespace asterias::replica {
 namespace {
 constexpr size_t kCountedMax = 64, kListedKeysMax = 8, kKeysOfCommandMax = 16;
 constexpr Duration kHalfLife = seconds(5);
-constexpr uint64_t kSamplesKept = 1024, kCommandsLeast = 20;
+constexpr uint64_t kSamplesKept = 1024, kSamplesOfRun = 2, kCommandsLeast = 20;
 }  // namespace
 
 int HotKeys::halvings_until(Instant now) const {
@@ -20,7 +20,7 @@ bool HotKeys::has_enough(Instant now) const {
     return total_ >> halvings_until(now) >= kCommandsLeast;
 }
 
-void HotKeys::note(const kv::Command& command, Instant now) {
+void HotKeys::note(const kv::Command& command, Instant now, size_t waiting) {
     if (const int halvings = halvings_until(now)) {
         halved_at_ = now;
         total_ >>= halvings;
@@ -31,7 +31,8 @@ void HotKeys::note(const kv::Command& command, Instant now) {
     }
     // A command stands for those that were passed over, but not for more than are still counted.
     const uint64_t weight = std::min(std::exchange(passed_, 0), 1 + total_ / kCommandsLeast);
-    stride_ = 1 + prng_.below(1 + 2 * total_ / kSamplesKept);
+    stride_ = 1 + prng_.below(1 + std::max(2 * total_ / kSamplesKept,
+                                           std::min(waiting, total_) / kSamplesOfRun));
     ++samples_;
     size_t keys = 0;
     command.for_each_key([&](const Bytes& key) {
@@ -51,8 +52,8 @@ void HotKeys::count(std::string_view name, bool is_tag, uint64_t weight) {
         at = counted_.size() < kCountedMax
                  ? counted_.emplace(counted_.end())
                  : std::ranges::min_element(counted_, {}, &Counted::count);
-        *at = {hash, std::string(name.substr(0, HotKey::kNameBytesMax)), is_tag, at->count,
-               at->count};
+        at->name = name.substr(0, HotKey::kNameBytesMax);
+        *at = {hash, std::move(at->name), is_tag, at->count, at->count};
     }
     if (std::exchange(at->sample, samples_) != samples_) at->count += weight;
 }

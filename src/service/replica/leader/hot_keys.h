@@ -26,7 +26,8 @@ class HotKeys {
 public:
     // Call once per command. If the result is true, pass the command to note().
     bool is_due() { return ++passed_ >= stride_; }
-    void note(const kv::Command& command, Instant now);
+    // The more commands are `waiting`, the fewer of them are counted.
+    void note(const kv::Command& command, Instant now, size_t waiting = 0);
 
     // Returns the hottest keys first, or nothing if there were too few recent commands.
     std::vector<HotKey> list(Instant now) const;

@@ -30,7 +30,7 @@ bool has_same_stream(const Incoming& one, const Incoming& other) {
 bool was_served(const Incoming& request, Instant now) {
     const Work* work = request.work.get();
     if (work && work->scripts && work->scripts->timed_out) return false;
-    const bool may_be_refused = !work && application_of(request.command) != 0;
+    const bool may_be_refused = !work && application_of(*request.command) != 0;
     return now + (may_be_refused ? kRefusalTravels : Duration()) < request.deadline;
 }
 
@@ -40,8 +40,8 @@ bool was_served(const Incoming& request, Instant now) {
 bool Lanes::follows_script(const Incoming& request) const {
     const Work* work = running_work(*exclusive_);
     if (!work || !work->scripts || !request.stream) return false;
-    return has_same_stream(exclusive_->commands.front(), request) && !request.command.is_step() &&
-           !request.command.for_group();
+    return has_same_stream(exclusive_->commands.front(), request) && !request.command->is_step() &&
+           !request.command->for_group();
 }
 
 bool Lanes::has(Need need, Instant arrived) const {
@@ -67,7 +67,7 @@ bool Lanes::only_shares() const {
 Lane* Lanes::lane_of_share(const Incoming& request) {
     const auto found = std::ranges::find_if(lanes_, [&](const Lane& lane) {
         return lane.need == Need::Share &&
-               application_of(lane.commands.front().command) == application_of(request.command);
+               application_of(*lane.commands.front().command) == application_of(*request.command);
     });
     return found == lanes_.end() ? nullptr : &*found;
 }
@@ -77,9 +77,9 @@ Lane* Lanes::lane_for(const Incoming& request) {
     const auto stream = streams_.find({request.session, request.stream});
     if (stream != streams_.end() && !MUTANT(replica_stream_overtaken)) return stream->second.lane;
     // The lanes of its keys wait for its own transaction.
-    if (txn::repeated_at(request.command)) return nullptr;
+    if (txn::repeated_at(*request.command)) return nullptr;
     Lane* found = nullptr;
-    request.command.for_each_key([&](const Bytes& key) {
+    request.command->for_each_key([&](const Bytes& key) {
         if (const auto it = keys_.find(key); it != keys_.end()) found = it->second;
     });
     return found;
@@ -114,7 +114,7 @@ void Lanes::hold(Incoming request, bool exclusive, Need need, Instant now) {
             need == Need::Share && !request.lane ? lane_of_share(request) : nullptr)
         return append(*shared, std::move(request));
     // A lock may be held for a second, and whoever releases it must not wait behind it.
-    const bool needs_own_lane = exclusive || need >= Need::Lock || request.command.is_step() ||
+    const bool needs_own_lane = exclusive || need >= Need::Lock || request.command->is_step() ||
                                 (!lanes_.empty() && lanes_.back().need >= Need::Lock);
     if (!request.lane && !needs_own_lane && lanes_.size() >= kLanesMax)
         return append(lanes_.back(), std::move(request));
@@ -129,7 +129,7 @@ void Lanes::hold(Incoming request, bool exclusive, Need need, Instant now) {
     // A read that waits for a thread may just as well see the later writes of other streams.
     const bool keeps_none = !request.sequence && !request.concluded &&
                             (need == Need::Thread || need == Need::LongThread);
-    request.command.for_each_key([&](const Bytes& key) {
+    request.command->for_each_key([&](const Bytes& key) {
         if (keeps_none || need == Need::Share) return;
         if (!keeps_all && key != request.awaited->key) return;
         const auto [first, end] = keys_.equal_range(key);
@@ -149,7 +149,7 @@ bool Lanes::may_go_on(const Lane& lane, const IsThere& is_there) const {
     if (lane.need != Need::Nothing && !is_there(lane.need, first)) return false;
     if (first.work) return first.work->is_done;
     bool spoils = false;
-    first.command.for_each_key([&](const Bytes& key) {
+    first.command->for_each_key([&](const Bytes& key) {
         for (auto [it, end] = keys_.equal_range(key); it != end; ++it)
             spoils |= it->second->need == Need::Nothing && it->second->commands.front().work;
     });

@@ -39,7 +39,7 @@ bool Locks::is_impatient(const kv::Command& command) {
 }
 
 Need Locks::need_of(Incoming& request, bool is_drained) const {
-    const kv::Command& command = request.command;
+    const kv::Command& command = *request.command;
     const txn::Ledger& now = ledger();
     const auto awaited = [&request]() -> Incoming::Awaited& {
         if (!request.awaited) request.awaited = std::make_shared<Incoming::Awaited>();
@@ -71,7 +71,7 @@ bool Locks::may_go_on(Need need, const Incoming& request, bool is_drained) const
     const txn::Ledger& now = ledger();
     if (group_.now() > request.deadline) return true;
     if (need == Need::NoLocks) return !now.has_locks();
-    if (is_drained && is_first_step(request.command)) return false;
+    if (is_drained && is_first_step(*request.command)) return false;
     const Incoming::Awaited& awaited = *request.awaited;
     if (awaited.up_to_serial) return !now.has_locks_up_to(awaited.up_to_serial);
     return awaited.has_key ? !now.locks(awaited.key) : !now.locks_all();

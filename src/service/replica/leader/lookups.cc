@@ -59,12 +59,17 @@ void list_wanted_keys(const kv::Command& command, std::vector<Bytes>& keys) {
 bool Lookups::look_up(const kv::Command& command, Round& round) {
     if (!std::exchange(head_.begun, true)) {
         list_wanted_keys(command, head_.keys);
-        if (!head_.keys.empty() && !is_data(head_.keys.back())) {
+        if (head_.keys.empty()) return true;
+        // One value cannot exceed the limit on replies.
+        if (head_.keys.size() == 1 && is_data(head_.keys[0])) {
+            if (find_cached(head_.keys[0], head_.found.emplace_back(), round)) return true;
+            head_.found.clear();
+        }
+        if (!is_data(head_.keys.back())) {
             const auto others = std::ranges::find_if_not(head_.keys, is_data);
             head_.other_keys.assign(others, head_.keys.end());
             head_.keys.erase(others, head_.keys.end());
         }
-        head_.found.reserve(head_.size());
     }
     for (const size_t i : head_.fetched_next) {
         if (head_.too_long && i < head_.keys.size()) continue;
@@ -88,22 +93,53 @@ bool Lookups::look_up(const kv::Command& command, Round& round) {
     return false;
 }
 
-std::optional<PlainRead> Lookups::plain_get(const Incoming& head, Round& round) {
-    const kv::Command& command = head.command;
-    if (command.op != kv::Op::Get || command.keys.size() != 1 || !command.fence.empty() ||
-        !command.request.client.empty() || head.sequence || head.work || head.concluded ||
-        head_.begun)
-        return std::nullopt;
-    const auto known =
-        overlay_.find(kv::data_key(command.keyspace, command.database, command.keys[0].view()));
-    if (!known) return std::nullopt;
+// Returns the engine key without an allocation, until the next call. It is empty if the key is long.
+std::string_view Lookups::short_key(uint16_t database, const Bytes& key) {
+    if (key.size() > read_key_.size() - kv::kDataPrefixBytes) return {};
+    if (std::exchange(read_database_, database) != database)
+        kv::database_prefix(group_.keyspace, database)
+            .view()
+            .copy(read_key_.data(), kv::kDataPrefixBytes);
+    key.view().copy(read_key_.data() + kv::kDataPrefixBytes, key.size());
+    return {read_key_.data(), kv::kDataPrefixBytes + key.size()};
+}
+
+void Lookups::prefetch(const Incoming& run) {
+    const uint16_t database = run.command->database;
+    const RecordTable* table = overlay_.large_table(database);
+    if (!table) return;
+    std::array<uint32_t, 32> hashes{};
+    size_t count = 0;
+    const Bytes* last = nullptr;
+    for (const Forwarded& later : run.rest)
+        for (const Bytes& key : later.command.keys) {
+            if (last && *last == key) continue;
+            last = &key;
+            hashes[count++] = RecordTable::hash_of(short_key(database, key));
+            if (count == hashes.size()) table->prefetch({hashes.data(), std::exchange(count, 0)});
+        }
+    table->prefetch({hashes.data(), count});
+}
+
+[[gnu::flatten]] bool Lookups::plain_get(const Incoming& head, Round& round, PlainRead& read) {
+    const kv::Command& command = *head.command;
+    if (command.keys.size() != 1 || !command.fence.empty() || head.sequence || head.work ||
+        !command.request.client.empty() || head.concluded || head_.begun)
+        return false;
+    const std::string_view key = short_key(command.database, command.keys[0]);
+    if (key.empty()) return false;
+    auto known = overlay_.find(Bytes::literal(key));
+    if (!known) return false;
     round.work += 2 * kLookupWork + std::min(known->value.size(), kv::kInlineRecordMost);
-    if (known->value.empty()) return PlainRead{kv::Reply::nil(), known->index};
+    read.depends_on = known->index;
+    if (known->value.empty()) return true;
     auto record = kv::decode_record(known->value);
     if (!record || record->type != kv::Type::String || record->in_pieces ||
         (record->expiry_ms && record->expiry_ms <= round.now_ms + kCloseToExpiryMs))
-        return std::nullopt;
-    return PlainRead{kv::Reply::bulk(std::move(record->value)), known->index};
+        return false;
+    read.reply.kind = kv::Reply::Kind::Bulk;
+    read.reply.text = std::move(record->value);
+    return true;
 }
 
 void Lookups::count_value(const kv::Command& command, size_t i) {
@@ -116,17 +152,22 @@ void Lookups::count_value(const kv::Command& command, size_t i) {
         seen.value.reset();
 }
 
+[[gnu::always_inline]] inline bool Lookups::find_cached(const Bytes& key, Lookup& slot,
+                                                        Round& round) {
+    auto change = overlay_.find(key);
+    round.work += kLookupWork;
+    if (!change) return false;
+    slot.depends_on = change->index;
+    round.work += std::min(change->value.size(), kv::kInlineRecordMost);
+    if (!change->value.empty()) slot.value.emplace(std::move(change->value));
+    return true;
+}
+
 // False: the group stopped, and there is no head any more.
 bool Lookups::look_up_one(const kv::Command& command, size_t i, Round& round) {
     const Bytes& key = head_.key(i);
-    round.work += kLookupWork;
     Lookup& slot = head_.found[i];
-    if (auto change = overlay_.find(key)) {
-        slot.depends_on = change->index;
-        round.work += std::min(change->value.size(), kv::kInlineRecordMost);
-        if (!change->value.empty()) slot.value = {std::move(change->value)};
-        return true;
-    }
+    if (find_cached(key, slot, round)) return true;
     if (const auto it = head_.fetched.find(key); it != head_.fetched.end()) {
         slot.value = it->second;
         return true;
@@ -168,19 +209,25 @@ void Lookups::fetch() {
 // then.
 void Lookups::look_ahead() {
     std::vector<Bytes> wanted, keys;
-    const size_t end = std::min(queue_.size(), kAheadMax);
-    for (ahead_ = std::max<size_t>(ahead_, 1); ahead_ < end; ++ahead_) {
-        if (wanted.size() >= kAheadKeysMax) break;
-        const Incoming& request = queue_[ahead_];
-        if (request.turned_away || kv::traits(request.command.op).span) continue;
-        list_wanted_keys(request.command, keys);
-        for (Bytes& key : keys) {
-            if (wanted.size() >= kAheadKeysMax) break;
-            if (overlay_.find(key)) continue;
-            const auto nothing = [](std::string_view) { return Bytes(); };
-            const auto got = group_.parts.engine.try_get_part(key.view(), nothing);
-            if (std::holds_alternative<port::WouldBlock>(got)) wanted.push_back(std::move(key));
+    size_t begin = 0;  // the place of the run's first command in the queue
+    for (const Incoming& run : queue_) {
+        const size_t end = std::min(begin + 1 + run.rest.size(), kAheadMax);
+        for (ahead_ = std::max<size_t>(ahead_, 1); ahead_ < end && wanted.size() < kAheadKeysMax;
+             ++ahead_) {
+            const kv::Command& command =
+                ahead_ == begin ? *run.command : run.rest[ahead_ - begin - 1].command;
+            if (kv::traits(command.op).span) continue;
+            list_wanted_keys(command, keys);
+            for (Bytes& key : keys) {
+                if (wanted.size() >= kAheadKeysMax) break;
+                if (overlay_.find(key)) continue;
+                const auto nothing = [](std::string_view) { return Bytes(); };
+                const auto got = group_.parts.engine.try_get_part(key.view(), nothing);
+                if (std::holds_alternative<port::WouldBlock>(got)) wanted.push_back(std::move(key));
+            }
         }
+        begin = end;
+        if (begin == kAheadMax) break;
     }
     if (!wanted.empty()) group_.scope.spawn("replica.warm", warm(std::move(wanted)));
 }
@@ -202,7 +249,7 @@ port::Task<> Lookups::fetch_task(Bytes key, uint64_t generation) {
     }
     std::optional<kv::Excerpt>& slot = head_.fetched[key];
     if (*got) {
-        Keeper keeper(queue_.front().command, key);
+        Keeper keeper(*queue_.front().command, key);
         keeper.keep(std::move(**got));
         slot = std::move(keeper.excerpt);
     }
@@ -212,7 +259,8 @@ port::Task<> Lookups::fetch_task(Bytes key, uint64_t generation) {
 bool Lookups::decode_records() {
     head_.records.clear();
     head_.pointers.clear();
-    head_.records.reserve(head_.keys.size());  // the pointers stay valid
+    if (head_.records.capacity() < head_.keys.size())
+        head_.records.reserve(head_.keys.size());  // the pointers stay valid
     for (size_t i = 0; i < head_.keys.size(); ++i) {
         if (!head_.found[i].value) {
             head_.records.emplace_back();
@@ -237,9 +285,7 @@ kv::Marks Lookups::marks_found() const {
     return {found(0), found(1)};
 }
 
-void Lookups::advance() {
-    if (ahead_ > 0) --ahead_;
-    if (!head_.begun) return;
+void Lookups::forget_head() {
     if (head_.size() > kKeptKeysMax) return void(head_ = {});
     head_.begun = head_.too_long = false;
     head_.keys.clear();

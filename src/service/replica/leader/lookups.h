@@ -1,6 +1,7 @@
 // service/replica/leader/lookups.h: the records of the keys that the commands in the queue name.
 #pragma once
 
+#include <array>
 #include <map>
 
 #include "core/store/fence.h"
@@ -50,22 +51,34 @@ public:
     // False: not all of the head's keys are known yet, or the group stopped.
     bool look_up(const kv::Command& command, Round& round);
     // Answers the most frequent command, a GET of a string that the overlay has, as kv::evaluate()
-    // would. Returns nothing if the head has to be looked up and evaluated.
-    std::optional<PlainRead> plain_get(const Incoming& head, Round& round);
+    // would. Returns false if the head has to be looked up and evaluated.
+    bool plain_get(const Incoming& head, Round& round, PlainRead& read);
     const Head& head() const { return head_; }
     // Requires: look_up() has returned true. False: a record is damaged, and the group stopped.
     bool decode_records();
     kv::Marks marks_found() const;  // requires a command with a fence
     bool is_fetching() const { return fetching_ > 0; }
     void look_ahead();
+    // Loads the cached records of the rest of a run from memory together, instead of one by one.
+    void prefetch(const Incoming& run);
 
     // The head has left the queue.
-    void advance();
+    void advance() {
+        ahead_ -= ahead_ > 0;
+        release_records();
+    }
+    // The head is evaluated. Without these slices, the overlay can overwrite its records in place.
+    void release_records() {
+        if (head_.begun) forget_head();
+    }
     // Commands behind the head have left it.
     void look_ahead_anew() { ahead_ = 0; }
     void lose();
 
 private:
+    std::string_view short_key(uint16_t database, const Bytes& key);
+    void forget_head();
+    bool find_cached(const Bytes& key, Lookup& slot, Round& round);
     bool look_up_one(const kv::Command& command, size_t i, Round& round);
     void count_value(const kv::Command& command, size_t i);
     void fetch();
@@ -76,6 +89,8 @@ private:
     Overlay& overlay_;
     const port::PooledDeque<Incoming>& queue_;
     Head head_;
+    std::array<char, 256> read_key_{};  // of short_key(), with the prefix of read_database_
+    int read_database_ = -1;
     size_t fetching_ = 0;
     size_t ahead_ = 0;  // so many commands of the queue were looked at by look_ahead()
     uint64_t fetch_generation_ = 0;

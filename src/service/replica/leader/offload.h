@@ -14,6 +14,7 @@
 #include "base/databases.h"
 #include "core/catalogue/boundary.h"
 #include "core/store/command.h"
+#include "facet/script/call.h"
 #include "facet/script/host.h"
 #include "port/pooled_deque.h"
 #include "service/questions/node_answers.h"
@@ -94,7 +95,9 @@ public:
     public:
         OnLoop(Scripting& lender, const kv::Command& command, const catalogue::Boundary& bounds,
                uint64_t& work)
-            : lender_(lender), host_(lender.lend(command, bounds, true)), work_(work) {}
+            : lender_(lender),
+              host_(kv::uses_scripts(command) ? lender.lend(command, bounds, true) : nullptr),
+              work_(work) {}
         OnLoop(const OnLoop&) = delete;
         ~OnLoop() {
             if (!host_) return;

@@ -31,14 +31,8 @@ bool will_evaluate(const raft::Core& core, ReplicaId self) {
 
 }  // namespace
 
-size_t Incoming::held() const {
-    return sizeof(Incoming) - sizeof(kv::Command) + execute::bytes_of(command);
-}
-
-void Incoming::turn_away() {
-    turned_away = true;
-    command = {};
-    work = nullptr;
+void Queue::turn_to(const session::SessionId& session) {
+    last_gateway_ = &*gateways_.try_emplace(session).first;
 }
 
 void Queue::refuse(const Incoming& request) {
@@ -50,7 +44,43 @@ void Queue::refuse(const Incoming& request) {
                   {Answer::Kind::NotLeader, group_.core->leader(), group_.core->term(), {}, {}});
 }
 
-void Queue::submit(Incoming&& request) {
+// Returns false if a command of the run may have to be refused.
+bool Queue::takes_whole(const Incoming& run, size_t bytes) {
+    if (group_.stopped() || !will_evaluate(*group_.core, group_.config.self)) return false;
+    const Gateway& g = gateway(run);
+    return run.origin.epoch >= g.epoch && run.origin.epoch > g.refused_epoch &&
+           size() + run.rest.size() < group_.parts.queue_max &&
+           queue_bytes_ + bytes <= group_.parts.queue_bytes_max &&
+           (group_.mode != dial::Mode::Sync || !group_.core->missing_voter());
+}
+
+void Queue::submit(Incoming&& run) {
+    size_t bytes = run.bytes;
+    for (const Forwarded& later : run.rest)
+        bytes += Incoming::bytes_of(later);
+    if (takes_whole(run, bytes)) return append(std::move(run), bytes);
+    std::move(run).split([this](Incoming&& request) { submit_one(std::move(request)); });
+}
+
+void Queue::append(Incoming&& run, size_t bytes) {
+    Gateway& g = gateway(run);
+    g.epoch = run.origin.epoch;
+    run.arrival = g.arrivals + 1;
+    g.arrivals += static_cast<uint32_t>(1 + run.rest.size());
+    queue_bytes_ += bytes;
+    in_rests_ += run.rest.size();
+    queue_.push_back(std::move(run));
+    group_.wake();
+}
+
+// Afterwards, each command can be answered or put off by itself.
+void Queue::split_runs() {
+    if (std::exchange(in_rests_, 0) == 0) return;
+    for (Incoming& run : std::exchange(queue_, {}))
+        std::move(run).split([this](Incoming&& one) { queue_.push_back(std::move(one)); });
+}
+
+void Queue::submit_one(Incoming&& request) {
     if (group_.stopped())
         return group_.answer(request.origin, {Answer::Kind::NotLeader, {}, {}, {}, {}});
     if (group_.core->role() !=
@@ -69,17 +99,11 @@ void Queue::submit(Incoming&& request) {
     g.epoch = request.origin.epoch;
     if (group_.mode == dial::Mode::Sync && group_.core->missing_voter())
         return decline(request, Answer::Kind::Short);
-    request.arrival = ++g.arrivals;
-    request.bytes = request.held();
     const bool full = size() >= group_.parts.queue_max ||
                       queue_bytes_ + request.bytes > group_.parts.queue_bytes_max;
-    if (full && size() > 0) {
-        request.turn_away();
-        request.bytes = request.held();
-    }
-    queue_bytes_ += request.bytes;
-    queue_.push_back(std::move(request));
-    group_.wake();
+    if (full && size() > 0) request.turn_away();
+    const size_t bytes = request.bytes;
+    append(std::move(request), bytes);
 }
 
 // Was this number of the session evaluated before? Then it is answered here from the table, or
@@ -141,7 +165,7 @@ bool Queue::admit(Incoming& request, Round& round) {
     }
     if (request.turned_away) return refuse_for_good(Answer::Kind::Busy);
     // A gateway with another catalogue than ours must not write past a keyspace's fence.
-    if (request.command.keyspace != group_.keyspace) return refuse_for_good();
+    if (request.command->keyspace != group_.keyspace) return refuse_for_good();
     if (space_.full() && space_.refuses(request, round)) return refuse_for_good(Answer::Kind::Full);
     if (wants_fence(request) && !space_.journal_has(kFenceBytes))
         return refuse_for_good(Answer::Kind::Full);
@@ -156,6 +180,7 @@ void Queue::put_off_deadlines() {
     if (size() == 0 || now < next_put_off_ || group_.parts.host.level() < kv::Level::Histories)
         return;
     next_put_off_ = now + kPruneInterval;
+    split_runs();
     const Duration interval = kReportInterval + kReportCost * static_cast<int64_t>(size());
     // Work is no progress while its results do not commit.
     const Instant confirmed = std::max(answers_.committed_at(), now - answers_.lag());
@@ -164,7 +189,7 @@ void Queue::put_off_deadlines() {
         const Instant since = request.arrived + request.credit;
         if (progress <= since || progress > request.deadline ||
             now - since < std::min(interval, (request.deadline - since) / 4) ||
-            request.session == session::SessionId() || !execute::is_patient(request.command))
+            request.session == session::SessionId() || !execute::is_patient(*request.command))
             return;
         request.credit += progress - since;
         request.deadline += progress - since;
@@ -185,10 +210,11 @@ Queue::Pruned Queue::prune(bool keep_head, std::optional<Instant> behind_script)
     const Instant now = group_.now();
     if (queue_.empty() || now < next_prune_ || group_.stopped()) return Pruned::Nothing;
     next_prune_ = now + kPruneInterval;
+    split_runs();
     const auto is_behind_script = [&](const Incoming& request) {
         return behind_script && lanes_.has_exclusive() && request.deadline <= *behind_script &&
-               !request.lane && !request.concluded && !request.command.for_group() &&
-               !request.command.is_step();
+               !request.lane && !request.concluded && !request.command->for_group() &&
+               !request.command->is_step();
     };
     const auto is_over = [&](const Incoming& r) { return r.deadline < now || is_behind_script(r); };
     if (std::ranges::none_of(queue_, is_over)) return Pruned::Nothing;
@@ -230,7 +256,6 @@ bool Queue::answer_can_leave(Incoming& head) {
     if (now - *since < kRoomTimeout) return false;
     queue_bytes_ -= head.bytes;
     head.turn_away();
-    head.bytes = head.held();
     queue_bytes_ += head.bytes;
     return true;
 }
@@ -258,17 +283,16 @@ void Queue::answer_expired(Incoming request, const std::vector<Bytes>& expired, 
         }
         gone.batch.back().keys.push_back(key.suffix(kv::kDataPrefixBytes));
     }
-    gone.keyspace = request.command.keyspace;
+    gone.keyspace = group_.keyspace;
     add_concluded(std::move(request), std::move(gone), {now_ms, std::move(reply)});
 }
 
 void Queue::add_concluded(Incoming request, kv::Command command, Incoming::Concluded concluded) {
-    request.command = std::move(command);
+    request.set_command(std::move(command));
     request.lane = nullptr;
     request.awaited = nullptr;
     ++expiring_;
     request.concluded = std::move(concluded);
-    request.bytes = request.held();
     queue_bytes_ += request.bytes;
     queue_.push_back(std::move(request));
     group_.wake();
@@ -278,7 +302,6 @@ Incoming Queue::own_request(const Bytes& key) const {
     Incoming request;
     request.origin.shard = group_.parts.shard.id();  // no router has the ticket 0
     request.deadline = group_.now() + seconds(10);
-    request.command.keyspace = group_.keyspace;
     request.stream = 1 + std::hash<Bytes>{}(key) / 2;
     return request;
 }
@@ -304,8 +327,8 @@ void Queue::release(const Incoming& request) {
 
 // Its number counts as taken, so that a second copy of it finds it in the lane.
 Incoming Queue::take_head() {
-    Incoming request = std::move(queue_.front());
-    queue_.pop_front();
+    Incoming request = queue_.front().alone();
+    drop_head();
     Gateway& g = gateway(request);
     g.highest = std::max(g.highest, request.sequence);
     return request;
@@ -341,10 +364,17 @@ void Queue::recall(const IsThere& is_there) {
 void Queue::pop() {
     has_moved_ = true;
     release(queue_.front());
-    queue_.pop_front();
+    drop_head();
+}
+
+void Queue::drop_head() {
+    if (queue_.front().rest.empty()) return queue_.pop_front();
+    queue_.front().advance();
+    --in_rests_;
 }
 
 void Queue::lose() {
+    split_runs();
     for (auto& request : queue_)
         refuse(request);
     lanes_.clear([this](const Incoming& request) { refuse(request); });

@@ -38,7 +38,7 @@ public:
     Queue(Group& group, const Applier& applier, const DiskSpace& space, Answers& answers)
         : group_(group), applier_(applier), space_(space), answers_(answers) {}
 
-    void submit(Incoming&& request);
+    void submit(Incoming&& run);
     // See AnswerExpired.
     void answer_expired(Incoming request, const std::vector<Bytes>& expired, int64_t now_ms,
                         kv::Reply reply);
@@ -50,10 +50,10 @@ public:
     const port::PooledDeque<Incoming>& all() const { return queue_; }
     bool empty() const { return queue_.empty(); }
     Incoming& front() { return queue_.front(); }
+    // Removes one command. front() stays the same object if its run goes on.
     void pop();
     Gateway& gateway(const Incoming& request) {
-        if (!last_gateway_ || last_gateway_->first != request.session)
-            last_gateway_ = &*gateways_.try_emplace(request.session).first;
+        if (!last_gateway_ || last_gateway_->first != request.session) turn_to(request.session);
         return last_gateway_->second;
     }
 
@@ -64,7 +64,7 @@ public:
     bool wants_fence(const Incoming& request) const;
     void decline(const Incoming& request, Answer::Kind kind);
 
-    size_t size() const { return queue_.size() + lanes_.commands(); }
+    size_t size() const { return queue_.size() + in_rests_ + lanes_.commands(); }
     size_t bytes() const { return queue_bytes_; }
     // The following require that the head was admitted.
     bool is_blocked() const {
@@ -91,6 +91,12 @@ public:
     void lose();
 
 private:
+    bool takes_whole(const Incoming& run, size_t bytes);
+    void append(Incoming&& run, size_t bytes);
+    void submit_one(Incoming&& request);
+    void split_runs();
+    [[gnu::noinline]] void turn_to(const session::SessionId& session);
+    void drop_head();
     void put_off_deadlines();
     void refuse(const Incoming& request);
     bool known_already(Incoming& request, Round& round);
@@ -105,6 +111,7 @@ private:
     Answers& answers_;
     port::PooledDeque<Incoming> queue_;
     Lanes lanes_;
+    size_t in_rests_ = 0;     // commands behind the first ones of their runs
     size_t queue_bytes_ = 0;  // also of the lanes
     size_t expiring_ = 0;     // commands that answer_expired() added
     Instant next_prune_, next_put_off_;

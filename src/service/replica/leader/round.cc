@@ -101,6 +101,10 @@ size_t logged_bytes(const kv::Evaluation& evaluation) {
 void forget_deadlines(Group& group, Overlay& overlay, const std::vector<Bytes>& keys,
                       const std::vector<const kv::Record*>& records,
                       std::vector<kv::Write>& writes) {
+    const auto has_deadline = [](const kv::Record* r) {
+        return r && (r->expiry_ms || r->fields_due_ms);
+    };
+    if (!records.empty() && std::ranges::none_of(records, has_deadline)) return;
     using Due = std::pair<std::string_view, int64_t>;
     std::vector<Due> known;
     for (size_t i = 0; i < records.size(); ++i)

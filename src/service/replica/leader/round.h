@@ -54,6 +54,12 @@ struct Round {
     bool needs_quorum = false;               // some write needs a quorum even in the mode `async`
     bool full = false;          // the next command has to wait until proposals are applied
     uint64_t entry_offset = 0;  // as in catalogue::Role
+    // The following do not change within a round.
+    kv::Context context;
+    Instant now;
+    LogIndex commit;
+    bool is_disk_full = false;
+    size_t uncommitted_bytes = 0, history_bytes = 0;
     kv::Revision revision() const {
         return kv::revision_of(LogIndex(index.value + entry_offset), commands);
     }
@@ -65,6 +71,15 @@ inline constexpr size_t kWriteBytes = 12;
 // answered with `reply` once their deletion is in the log.
 using AnswerExpired = std::function<void(Incoming request, const std::vector<Bytes>& expired,
                                          int64_t now_ms, kv::Reply reply)>;
+
+// Requires: `to` is new. Most replies of writes have neither a text nor items.
+inline void copy_reply(const kv::Reply& from, kv::Reply& to) {
+    to.kind = from.kind;
+    to.error_kind = from.error_kind;
+    to.integer = from.integer;
+    if (!from.text.empty()) to.text = from.text;
+    if (!from.items.empty()) to.items = from.items;
+}
 
 // What an evaluation adds to a round and to its entry.
 

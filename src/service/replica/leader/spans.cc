@@ -45,7 +45,7 @@ void Spans::confirm(uint64_t context) {
         }
         if (!MUTANT(replica_span_before_own_writes))
             span.depends_on = std::max(span.depends_on, group_.core->commit());
-        if (kv::asks_for_size(span.request.command) || count(span.request.command))
+        if (kv::asks_for_size(*span.request.command) || count(*span.request.command))
             counts_.push_back(std::move(span));
         else
             confirmed_spans_.push_back(std::move(span));
@@ -118,18 +118,18 @@ void Spans::answer_counts() {
             return true;
         }
         if (applier_.boundary().role.is_between_moments()) return false;
-        const auto known = applier_.key_counter().count(span.request.command.database, {});
+        const auto known = applier_.key_counter().count(span.request.command->database, {});
         const bool swept = (known && !known->exact) || removals_.is_past(span.asked_ms) ||
                            now - span.began >= kSweepPatience;
         if (!swept ||
             std::max(span.depends_on, removals_.swept_through()) > applier_.applied().index)
             return false;
-        const kv::Command& command = span.request.command;
+        const kv::Command& command = *span.request.command;
         const bool wants_size = kv::asks_for_size(command);
         auto counted = wants_size ? size_of(command.database, now - span.began >= kMeterPatience)
                                   : count(command);
         if (wants_size && !counted) return false;
-        if (!counted || applier_.boundary().withholds(span.request.command))
+        if (!counted || applier_.boundary().withholds(*span.request.command))
             confirmed_spans_.push_back(std::move(span));
         else
             group_.answer(span.request.origin,
@@ -153,14 +153,14 @@ void Spans::start() {
         if (!MUTANT(replica_span_before_own_writes) && !applier_.catch_up()) return;
         // The boundary is that of the view.
         const Incoming& request = confirmed_spans_.front().request;
-        if (applier_.boundary().withholds(request.command)) {
+        if (applier_.boundary().withholds(*request.command)) {
             group_.answer(request.origin,
-                          group_.done(withheld(applier_.boundary(), request.command),
+                          group_.done(withheld(applier_.boundary(), *request.command),
                                       applier_.applied().index));
             confirmed_spans_.pop_front();
             continue;
         }
-        if (request.command.op == kv::Op::Backup) {
+        if (request.command->op == kv::Op::Backup) {
             backup_views_.serve(request);
             confirmed_spans_.pop_front();
             continue;
@@ -168,7 +168,7 @@ void Spans::start() {
         const uint64_t number = next_span_++;
         reading_spans_.emplace(number, std::move(confirmed_spans_.front()));
         confirmed_spans_.pop_front();
-        if (reading_spans_.at(number).request.command.op == kv::Op::RandomKey)
+        if (reading_spans_.at(number).request.command->op == kv::Op::RandomKey)
             group_.scope.spawn("replica.draw", draw_key(number));
         else
             group_.scope.spawn("replica.span", read_span(number, group_.parts.engine.snapshot(),
@@ -179,7 +179,7 @@ void Spans::start() {
 // One of the sample that the key count holds. Without a key count, or if all that were drawn are
 // gone, all keys are read.
 port::Task<> Spans::draw_key(uint64_t number) {
-    const kv::Command command = reading_spans_.at(number).request.command;
+    const kv::Command command = *reading_spans_.at(number).request.command;
     Prng prng(group_.parts.shard.entropy().next());
     for (int i = 0; i < kDrawsMax; ++i) {
         const auto& key_counter = applier_.key_counter();
@@ -211,7 +211,7 @@ port::Task<> Spans::read_span(uint64_t number, std::shared_ptr<port::EngineSnaps
                               catalogue::Boundary boundary) {
     const auto [command, began, deadline] = [&] {
         const PendingSpan& span = reading_spans_.at(number);
-        return std::tuple(span.request.command, span.began, span.request.deadline);
+        return std::tuple(*span.request.command, span.began, span.request.deadline);
     }();
     kv::SpanRead read(command, expiry_clock_ms(group_), group_.parts.shard.entropy().next());
     ScanPace pace(std::min(kSpansSliceEntries, read.entries_most()));

@@ -133,8 +133,8 @@ void NearReader::refuse(const Incoming& request) const {
 void NearReader::submit(Incoming&& request) {
     if (group_.stopped() || applier_.is_witness() || !group_.damage().empty())
         return group_.answer(request.origin, {Answer::Kind::NotLeader, {}, {}, {}, {}});
-    if (request.turned_away || request.command.keyspace != group_.keyspace ||
-        request.command.is_write() || waiting_.size() >= group_.parts.queue_max)
+    if (request.turned_away || request.command->keyspace != group_.keyspace ||
+        request.command->is_write() || waiting_.size() >= group_.parts.queue_max)
         return refuse(request);
     const Instant now = group_.now();
     const Duration pace =
@@ -210,7 +210,7 @@ bool NearReader::is_for_leader(const kv::Command& command) const {
 std::optional<Answer> NearReader::prove(const Incoming& request, Instant now) const {
     const Freshness& wanted = request.freshness;
     const LogIndex own = applier_.in_engine();
-    if (own < wanted.at_least || now > request.deadline || is_for_leader(request.command) ||
+    if (own < wanted.at_least || now > request.deadline || is_for_leader(*request.command) ||
         !group_.parts.host.has_room(request.origin))
         return std::nullopt;
     for (auto proof = proofs_.rbegin(); proof != proofs_.rend(); ++proof) {
@@ -233,7 +233,7 @@ std::optional<Answer> NearReader::prove(const Incoming& request, Instant now) co
 uint64_t NearReader::serve(Incoming request, Answer answer) {
     EngineView view(group_.parts.engine, applier_.is_writing());
     try {
-        auto reply = read_from(view, request.command, context_in(group_));
+        auto reply = read_from(view, *request.command, context_in(group_));
         if (reply) answer.reply = std::move(*reply);
         reply ? group_.answer(request.origin, std::move(answer)) : refuse(request);
     } catch (const kv::MustWait&) {
@@ -248,7 +248,7 @@ uint64_t NearReader::serve(Incoming request, Answer answer) {
 
 port::Task<> NearReader::serve_elsewhere(Incoming request, Answer answer) {
     const auto reply = std::make_shared<std::optional<kv::Reply>>();
-    port::Engine::Work read = [reply, command = request.command,
+    port::Engine::Work read = [reply, command = *request.command,
                                context = context_in(group_)](port::EngineSnapshot& engine) {
         Overlay::Frozen nothing{.pages = {}, .written = {}, .bytes_max = kv::kValueBytesMax};
         FrozenView view(nothing, engine);

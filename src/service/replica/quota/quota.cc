@@ -150,7 +150,7 @@ void Quota::take(const catalogue::ShareOrder& order) {
 
 Quota::Verdict Quota::judge(const Incoming& request, const kv::Evaluation& evaluation,
                             const Weight& weight) {
-    const kv::Command& command = request.command;
+    const kv::Command& command = *request.command;
     if (!is_limited() || weight.growth <= 0 ||
         !((command.grows() && !command.for_group()) || evaluation.grows))
         return Verdict::Taken;
@@ -193,7 +193,7 @@ Quota::Verdict Quota::judge_growth(const Weight& weight, const Incoming& request
     if (share_) {
         // What stays prepared may be the other parts of this very transaction.
         const Duration waited = group_.now() - request.arrived;
-        const bool minds_prepared = request.command.is_step() && waited >= kPreparedTimeout;
+        const bool minds_prepared = request.command->is_step() && waited >= kPreparedTimeout;
         const int64_t promised = minds_prepared ? share_->prepared_elsewhere() : 0;
         if (!elsewhere || *elsewhere + promised + needed <= whole()) {
             share_->claim(needed);
