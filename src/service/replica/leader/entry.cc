@@ -16,7 +16,7 @@ constexpr size_t kEntryHeadBytes = 64;  // of an entry without commands
 constexpr size_t kRemovalsMax = 256, kRemovalBytesMax = size_t{64} * 1024;
 constexpr size_t kIntentBytesMax = size_t{4} * 1024 * 1024;  // beside the effects in it
 constexpr size_t kHeldKeysMax = 64;                          // that a removal is compared with
-// Such a streak has merged the writes of its elements, and looking for more costs more than it saves.
+// Such a streak has merged the writes of its elements, and a search for more would not pay.
 constexpr size_t kLongStreak = 128;
 // Kept in any case: what would stand for it is no shorter.
 constexpr size_t kShortReply = 256;

@@ -482,7 +482,8 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
     // A keyspace that evicts has to note the use of the key.
     if (command.op == kv::Op::Get && !quota_.settings().evict)
         if (PlainRead read; lookups_.plain_get(request, round, read)) {
-            [[clang::always_inline]] hold_read(request, std::move(read.reply),
+            const auto kind = read.is_present ? kv::Reply::Kind::Bulk : kv::Reply::Kind::Nil;
+            [[clang::always_inline]] hold_read(request, {kind, 0, std::move(read.value), {}},
                                                std::max(read.depends_on, gateway.stands_on), round);
             evaluated_.add_alone();
             return Step::Done;

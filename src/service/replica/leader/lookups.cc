@@ -93,7 +93,7 @@ bool Lookups::look_up(const kv::Command& command, Round& round) {
     return false;
 }
 
-// Returns the engine key without an allocation, until the next call. It is empty if the key is long.
+// Returns the engine key without an allocation, until the next call. A long key gives none.
 std::string_view Lookups::short_key(uint16_t database, const Bytes& key) {
     if (key.size() > read_key_.size() - kv::kDataPrefixBytes) return {};
     if (std::exchange(read_database_, database) != database)
@@ -137,8 +137,8 @@ void Lookups::prefetch(const Incoming& run) {
     if (!record || record->type != kv::Type::String || record->in_pieces ||
         (record->expiry_ms && record->expiry_ms <= round.now_ms + kCloseToExpiryMs))
         return false;
-    read.reply.kind = kv::Reply::Kind::Bulk;
-    read.reply.text = std::move(record->value);
+    read.value = std::move(record->value);
+    read.is_present = true;
     return true;
 }
 

@@ -39,7 +39,8 @@ struct Head {
 };
 
 struct PlainRead {
-    kv::Reply reply;
+    Bytes value;
+    bool is_present = false;
     LogIndex depends_on;
 };
 
