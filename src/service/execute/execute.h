@@ -83,7 +83,7 @@ struct Outcome {
     uint64_t follower = 0;  // the label that Strategy::follow() was given, or 0
 };
 
-// Called once for each command, on the shard that called execute(), and never from inside that call.
+// Called once for each command, on the shard that called execute(), and never inside that call.
 using Completion = std::move_only_function<void(Outcome)>;
 
 // Identifies a client connection. Commands with the same stream and group take effect in the

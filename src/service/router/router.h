@@ -181,7 +181,7 @@ private:
         uint64_t first_ticket = 1;  // of flights.front(); tickets are contiguous
         uint64_t next_ticket = 1;
         size_t unsent = 0;  // index of the first flight not yet sent in this epoch
-        // By ticket. A flight stands at its first unanswered command, and its other places are null.
+        // By ticket. A flight stands at its first unanswered command; its other places are null.
         std::deque<std::unique_ptr<Flight>> flights;
         size_t run_expected = 1;  // commands in the next run
         uint64_t entries_before = 0;
