@@ -32,18 +32,18 @@ COMMANDS: dict[str, Callable[[int, int], tuple[object, ...]]] = {
 # In thousands, for the event loop of the build of `./dev up` on x86-64. Each is about a tenth
 # above its count, so lower it when an operation becomes cheaper.
 BUDGETS = {
-    "GET": 9.7,
-    "SET": 15.6,
-    "INCR": 16,
-    "RPUSH": 23,
-    "SADD of a new member": 21,
-    "SADD of a present member": 15.4,
-    "ZADD of a new score": 46,
-    "EVALSHA": 40,
+    "GET": 4.7,
+    "SET": 9.5,
+    "INCR": 10.1,
+    "RPUSH": 10.1,
+    "SADD of a new member": 9.9,
+    "SADD of a present member": 6.9,
+    "ZADD of a new score": 19,
+    "EVALSHA": 28,
     "AMQP publish": 92,
-    "Kafka produce": 95,
-    "etcd put": 77,
-    "S3 GET of 4 KiB": 89,
+    "Kafka produce": 92,
+    "etcd put": 75,
+    "S3 GET of 4 KiB": 76,
 }
 
 Rounds = dict[str, Callable[[], int]]  # each sends some operations, and returns their number
