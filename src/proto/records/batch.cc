@@ -276,7 +276,7 @@ std::vector<Bytes> split(const Bytes& bytes) {
     return batches;
 }
 
-Result<Valid> validate(const Bytes& bytes, size_t headers_max) {
+Result<Valid> validate(const Bytes& bytes, size_t headers_max, size_t inflated_bytes_max) {
     if (bytes.size() > kBatchBytesMax)
         return fail(Errc::Limit, "the batch has more than 16777216 bytes (topic-batch-bytes-max)");
     if (bytes.empty() || (bytes.size() > kMagicAt && bytes[kMagicAt] != kMagic))
@@ -287,7 +287,7 @@ Result<Valid> validate(const Bytes& bytes, size_t headers_max) {
         return fail(Errc::Corrupt, "the checksum of the batch is wrong");
     TRY(check_of_producer(head, bytes.size()));
     TRY(check_framing(head.codec, whole.substr(kHeadBytes)));
-    auto plain = decompress(head.codec, bytes.suffix(kHeadBytes), kInflatedBytesMax);
+    auto plain = decompress(head.codec, bytes.suffix(kHeadBytes), inflated_bytes_max);
     if (!plain && plain.error().code == Errc::Corrupt) plain.error().code = Errc::InvalidArgument;
     // Bits without a meaning are cleared, since a later client might give them one.
     const bool has_wrong_bits = std::exchange(head.has_append_time, false) ||

@@ -13,6 +13,8 @@ constexpr int16_t kFirstProduceOfBatches = 3, kFirstWithStorageError = 4, kFirst
 constexpr size_t kNamedRecordsMost = 50'000, kExplainedBytesMost = 2 * records::kInflatedBytesMax;
 // One pass of skip_to_messages() decompresses at most this many batches.
 constexpr size_t kSearchedBatchesMost = 4;
+constexpr Duration kLongCheck = microseconds(100);
+constexpr size_t kShortInflatedBytes = size_t{256} * 1024;
 
 // Whether only the compressed records of the first batch show if it has one from the slot's offset.
 bool needs_decompression(const Slot& slot) {
@@ -35,31 +37,32 @@ size_t work_of_decoding(const records::Valid& batch) {
 }
 
 // A rough estimate, without the checksum, which is too quick to gain from another thread. A message
-// set has no such header, and may have any codec.
+// set has no such header, and may decompress to any size.
 Duration time_of_validating(const Bytes& data) {
     using enum records::Codec;
     using std::chrono::nanoseconds;
     const auto head = records::read_head(data.view());
-    const records::Codec codec = head ? head->codec : Gzip;
+    if (!head) return kLongCheck;
+    const records::Codec codec = head->codec;
     const nanoseconds of_kib(codec == None   ? 0
                              : codec == Gzip ? 16'000
                              : codec == Zstd ? 6000
                                              : 2000);
     constexpr nanoseconds kOfRecord(40);
-    return of_kib * std::ssize(data) / 1024 + kOfRecord * (head ? std::max(head->count, 0) : 0);
+    return of_kib * std::ssize(data) / 1024 + kOfRecord * std::max(head->count, 0);
 }
 
 }  // namespace
 
 BatchChecks::BatchChecks(const Exchange& exchange)
-    : version_(exchange.version), headers_max_(headers_max(exchange)) {}
+    : BatchChecks(exchange.version, headers_max(exchange)) {}
 
 void BatchChecks::add(Bytes data) {
     if (!is_long()) expected_ += time_of_validating(data);
     batches_.push_back(std::move(data));
 }
 
-bool BatchChecks::is_long() const { return expected_ >= microseconds(100); }
+bool BatchChecks::is_long() const { return expected_ >= kLongCheck; }
 
 bool BatchChecks::has_step() const {
     return results.size() < batches_.size() && examined_bytes_ <= kCheckedBytesMax;
@@ -69,25 +72,30 @@ size_t BatchChecks::step(size_t bytes_goal) {
     const size_t before = examined_bytes_;
     while (has_step() && examined_bytes_ - before < bytes_goal) {
         const Bytes& data = batches_[results.size()];
-        if (const auto& valid = results.emplace_back(accept(data))) {
-            examined_bytes_ += valid->inflated_bytes;
-            continue;
-        }
         const auto head = records::read_head(data.view());
         const bool is_plain = head && head->codec == records::Codec::None;
-        examined_bytes_ += is_plain ? data.size() : records::kInflatedBytesMax;
+        const bool is_short = !is_plain && !is_long();
+        auto valid = accept(data, is_short ? kShortInflatedBytes : records::kInflatedBytesMax);
+        if (!valid && is_short && valid.error().code == Errc::Limit) {
+            expected_ = kLongCheck;
+            return examined_bytes_ - before + kShortInflatedBytes;
+        }
+        examined_bytes_ += valid      ? valid->inflated_bytes
+                           : is_plain ? data.size()
+                                      : records::kInflatedBytesMax;
+        results.push_back(std::move(valid));
     }
     return examined_bytes_ - before;
 }
 
-Result<records::Valid> BatchChecks::accept(const Bytes& data) const {
+Result<records::Valid> BatchChecks::accept(const Bytes& data, size_t inflated_bytes_max) const {
     if (version_ < kFirstProduceOfBatches && records::is_message_set(data.view()))
         return records::from_message_set(data);
     if (version_ < kFirstWithZstd)
         if (const auto head = records::read_head(data.view());
             head && head->codec == records::Codec::Zstd)
             return fail(Errc::Unsupported, "zstd needs version 7 of Produce (Kafka 2.1)");
-    return records::validate(data, headers_max_);
+    return records::validate(data, headers_max_, inflated_bytes_max);
 }
 
 void explain_refusals(const Exchange& exchange, const Slots& slots,

@@ -14,22 +14,24 @@ inline constexpr int16_t kFirstFetchOfBatches = 4;
 class BatchChecks {
 public:
     explicit BatchChecks(const Exchange& exchange);
+    BatchChecks(int16_t version, size_t headers_max)
+        : version_(version), headers_max_(headers_max) {}
 
     // Adds the data that the producer has sent for one partition.
     void add(Bytes data);
-    // Returns true if the headers of the batches promise enough work for another thread.
+    // Returns true if the batches promise enough work for another thread.
     bool is_long() const;
     // Returns false if all batches have a result, or kafka-inflated-bytes-max is passed.
     bool has_step() const;
     // Validates batches until `bytes_goal` bytes are examined. Returns their number, or an upper
-    // bound.
+    // bound. Until is_long(), it stops at a batch that decompresses to much, and makes that true.
     size_t step(size_t bytes_goal);
 
     // In the order of add(). Errors: as for records::validate().
     std::vector<Result<records::Valid>> results;
 
 private:
-    Result<records::Valid> accept(const Bytes& data) const;
+    Result<records::Valid> accept(const Bytes& data, size_t inflated_bytes_max) const;
 
     const int16_t version_;
     const size_t headers_max_;

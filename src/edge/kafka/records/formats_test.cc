@@ -22,5 +22,18 @@ TEST(KafkaFormats, AnOldFetchDecompressesFewBatchesToFindItsMessages) {
     EXPECT_EQ(slots.all[50].at, 5);
 }
 
+TEST(KafkaFormats, ATinyBatchThatDecompressesToMuchIsLeftToAnotherThread) {
+    const std::vector<records::Record> zeros{{.value = Bytes::copy(std::string(4 << 20, '0'))}};
+    for (const records::Codec codec : {records::Codec::Zstd, records::Codec::Gzip}) {
+        BatchChecks checks(9, records::kHeadersMax);
+        checks.add(records::build(zeros, {.codec = codec}).bytes);
+        ASSERT_FALSE(checks.is_long());
+        EXPECT_LT(checks.step(1), 1u << 20);
+        ASSERT_TRUE(checks.is_long() && checks.has_step());
+        checks.step(1);
+        EXPECT_TRUE(checks.results.at(0).has_value());
+    }
+}
+
 }  // namespace
 }  // namespace asterias::edge_kafka::formats_test
