@@ -134,6 +134,7 @@ struct Restorer {
         kv::Record record = TRY(kv::decode_record(item.value));
         const bool has_leftovers = record.type == kv::Type::SortedSet && record.fields_due_ms;
         if ((has_leftovers && context.level < kv::Level::Overtaking) ||
+            (kv::is_patched(record) && context.level < kv::Level::Histories) ||
             context.level < kv::row_of(record.type).level)
             return fail(Errc::Conflict,
                         "the earlier version cannot read this backup. Run asterias upgrade "

@@ -263,6 +263,7 @@ constexpr Recipe kRecipes[] = {
     {Type::Stream, 160, 0, "xclaim K g m1 0 1 2 50 130 force"},
     {Type::Json, 5},
     {Type::Json, 160, 40},
+    {Type::Hash, 100, 20},  // is patched
 };
 
 Command adding(const Recipe& recipe, size_t number) {

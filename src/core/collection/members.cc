@@ -22,6 +22,9 @@ constexpr size_t kNameAt = kElementPrefixBytes + kPlaceBytes;
 // One sweep takes about a millisecond, and commands on the key start one only so often.
 constexpr size_t kSweptMost = 1024;
 constexpr int64_t kSweepPauseMs = 10;
+// For a smaller hash, the second read costs more than the shorter writes save.
+constexpr size_t kPatchedBytesLeast = 1024;
+constexpr size_t kPatchesDivisor = 8;
 
 uint64_t place_in(const Bytes& key) {
     CHECK(key.size() >= kNameAt, "the key of a member has a place");
@@ -76,12 +79,53 @@ Members::Members(Collection& collection, Values values) : collection_(collection
         return;
     }
     size_ = in.varint();
+    if (size_ == 0 && collection.type() == Type::Hash) {
+        read_patched(in);
+        return;
+    }
     CHECK(size_ <= kElementsMost, "the members fit on a disk");
     if (collection.type() == Type::SortedSet && collection.fields_due_ms()) {
         leftovers_ = in.varint();
         swept_ = in.varint();
     }
     rest_ = in.raw(in.remaining());
+}
+
+void Members::read_patched(wire::Reader& in) {
+    is_patched_ = true;
+    size_ = in.varint();
+    patches_ = in.raw(in.remaining()).str();
+    packed_ = collection_.elements().get(first_key()).value_or(Bytes());
+    if (!patches_->empty()) {
+        std::string text;
+        text.reserve(packed_.size() + patches_->size());
+        text = packed_.view();
+        for (std::string_view left = *patches_; !left.empty();) {
+            const uint64_t at = take_varint(left), removed = take_varint(left);
+            CHECK(at <= text.size(), "a patch lies within the members");
+            text.replace(at, removed, take_text(left));
+        }
+        packed_ = Bytes::copy(text);
+    }
+    CHECK(size_ - 1 < packed_.size(), "there are members, and each takes at least one byte");
+}
+
+void Members::allow_patches() {
+    if (!patches_ && packed_.size() >= kPatchedBytesLeast) patches_.emplace();
+}
+
+bool Members::has_few_patches() const {
+    return patches_ && patches_->size() <= packed_.size() / kPatchesDivisor;
+}
+
+void Members::store_patched() {
+    if (!is_patched_) collection_.spread();
+    if (!is_patched_ || !has_few_patches()) {
+        collection_.elements().put(first_key(), packed_);
+        patches_.emplace();
+    }
+    is_patched_ = true;
+    collection_.store(Varint(0).view(), Varint(size_).view(), *patches_);
 }
 
 wire::Reader Members::rest_in(const Record& record) {
@@ -147,13 +191,22 @@ void Members::splice(std::string_view old, const Member* member) {
     out.raw(all.substr(0, at));
     if (member) out.bytes(member->name);
     if (member && values_ == Values::Some) out.bytes(member->value);
+    if (has_few_patches()) {
+        const std::string_view now = out.view().substr(at);
+        const auto same = static_cast<size_t>(std::ranges::mismatch(old, now).in1 - old.begin());
+        for (const size_t number : {at + same, old.size() - same, now.size() - same})
+            patches_->append(Varint(number).view());
+        patches_->append(now.substr(same));
+    } else {
+        patches_.reset();
+    }
     packed_ = out.raw(all.substr(at + old.size())).take();
     // Thousands may come with one command: none of them is to search and copy all others.
     if (size_ > 2 * kInlineElementsMax || packed_.size() > 16 * kInlineBytesMax) spread();
 }
 
 std::optional<Bytes> Members::get(std::string_view name) const {
-    if (collection_.is_spread()) {
+    if (is_spread()) {
         auto value = collection_.elements().get(key_of(name));
         return value && is_leftover(name, *value) ? std::nullopt : value;
     }
@@ -162,7 +215,7 @@ std::optional<Bytes> Members::get(std::string_view name) const {
 }
 
 bool Members::put(const Bytes& name, Bytes value) {
-    if (collection_.is_spread()) {
+    if (is_spread()) {
         CHECK(!leftovers_, "a sorted set knows whether a member is new");
         Bytes key = key_at(place_of(name.view()), name.view());
         const auto old = collection_.elements().get(key);
@@ -181,14 +234,13 @@ bool Members::put(const Bytes& name, Bytes value) {
 }
 
 void Members::replace(const Bytes& name, Bytes value) {
-    if (collection_.is_spread())
-        return collection_.elements().put(key_of(name.view()), std::move(value));
+    if (is_spread()) return collection_.elements().put(key_of(name.view()), std::move(value));
     put(name, std::move(value));
 }
 
 void Members::insert(const Bytes& name, Bytes value) {
     ++size_;
-    if (!collection_.is_spread()) {
+    if (!is_spread()) {
         const Member member{name, std::move(value)};
         return splice(packed_.view().substr(packed_.size()), &member);
     }
@@ -206,7 +258,7 @@ bool Members::remove(std::string_view name) {
 void Members::erase(std::string_view name) {
     CHECK(size_ > 0, "a member that is erased was counted");
     --size_;
-    if (collection_.is_spread()) return collection_.elements().remove(key_of(name));
+    if (is_spread()) return collection_.elements().remove(key_of(name));
     const auto old = find(name);
     CHECK(old.has_value(), "only a member that is there is erased");
     splice(old->all, nullptr);
@@ -250,7 +302,7 @@ std::vector<Pair> Members::records_from(uint64_t& cursor, size_t count) const {
 }
 
 std::vector<Member> Members::scan(uint64_t& cursor, size_t count) const {
-    if (!collection_.is_spread()) {
+    if (!is_spread()) {
         cursor = 0;
         return unpacked();
     }
@@ -300,14 +352,14 @@ std::vector<Member> Members::choose(size_t count, bool distinct, Prng& random) c
     if (size_ == 0) return chosen;
     collection_.elements().expect(kChosenWork * std::min(count, distinct ? size_ : count));
     bool crowded = false;
-    if (!distinct || (count == 1 && collection_.is_spread() && size_ >= kDrawCost)) {
+    if (!distinct || (count == 1 && is_spread() && size_ >= kDrawCost)) {
         const std::vector<Member> small = unpacked();
         while (wants_more())
-            take(collection_.is_spread() ? choose_spread(random, crowded)
-                                         : small.at(random.below(small.size())));
+            take(is_spread() ? choose_spread(random, crowded)
+                             : small.at(random.below(small.size())));
         return chosen;
     }
-    if (collection_.is_spread() && count <= size_ / kDrawCost) {
+    if (is_spread() && count <= size_ / kDrawCost) {
         // Draws reach only a few members of a crowded collection, so they may repeat without end.
         std::unordered_set<Bytes> seen;
         for (size_t draws = 0; wants_more() && draws < 2 * chosen.size() + kRepeatsMost; ++draws)
@@ -327,7 +379,7 @@ std::vector<Member> Members::choose(size_t count, bool distinct, Prng& random) c
 }
 
 bool Members::must_spread() const {
-    if (collection_.is_spread()) return false;
+    if (is_spread()) return false;
     if (size_ > kInlineElementsMax) return true;
     if (packed_.size() <= kInlineBytesMax) return false;
     size_t bytes = 0;
@@ -339,7 +391,11 @@ bool Members::must_spread() const {
 }
 
 void Members::spread() {
-    collection_.spread();
+    patches_.reset();
+    if (std::exchange(is_patched_, false))
+        collection_.elements().remove(first_key());
+    else
+        collection_.spread();
     for (Member& member : unpacked())
         collection_.elements().put(key_of(member.name.view()), std::move(member.value));
     packed_ = {};
@@ -348,6 +404,7 @@ void Members::spread() {
 void Members::store(std::string_view rest) {
     if (size_ == 0) return collection_.remove();
     if (must_spread()) spread();
+    if (is_patched_ || has_few_patches()) return store_patched();
     const Varint size(size_);
     if (leftovers_) {  // of a spread set, which has nothing packed
         wire::Writer sweep;

@@ -7,6 +7,10 @@
 //
 //     {e}{keyspace}{database}{id}{place, 6 bytes}{name} = value
 //
+// A small hash that changes often is *patched*, so that a change does not write all of it. One
+// element, the base, has its members as they once were, and the record of the key has the patches
+// since then. When these outgrow an eighth of the members, the base is written again.
+//
 // A sorted set removes a long range from its order by one write. The records of these members lie
 // anywhere, so they stay as leftovers: while there are any, a record counts only if the order has
 // it, too. The record of the key is due then (Record::fields_due_ms), and sweep() deletes some.
@@ -44,7 +48,9 @@ public:
     Members(Collection& collection, Values values);
 
     uint64_t size() const { return size_; }
-    bool is_spread() const { return collection_.is_spread(); }
+    bool is_spread() const { return collection_.is_spread() && !is_patched_; }
+    // If the changes that follow are a small part of a small hash, store() makes it a patched one.
+    void allow_patches();
     // Every spread collection is visited in the ascending order of this number.
     static uint64_t place_of(std::string_view name);
     std::optional<Bytes> get(std::string_view name) const;
@@ -108,11 +114,16 @@ private:
     std::vector<Member> unpacked() const;
     // Puts the member, or nothing, in place of a part of packed_.
     void splice(std::string_view old, const Member* member);
+    void read_patched(wire::Reader& in);
+    bool has_few_patches() const;
+    void store_patched();
 
     Collection& collection_;
     const Values values_;
     uint64_t size_ = 0;
     Bytes packed_;  // the members of a small one, as they are stored
+    bool is_patched_ = false;
+    std::optional<std::string> patches_;  // that lead to packed_, if they are recorded
     uint64_t leftovers_ = 0;
     uint64_t swept_ = 0;  // the cursor at which sweep() goes on
     Bytes rest_;
@@ -121,7 +132,7 @@ private:
 
 template <typename Visit>
 void Members::visit(Visit visit) const {
-    if (!collection_.is_spread()) {
+    if (!is_spread()) {
         for (std::string_view left = packed_.view(); !left.empty();)
             if (!visit(member_of(take_packed(left)))) return;
         return;

@@ -23,6 +23,7 @@ bool is_loadable(const Record& record) {
     if (record.type == Type::Stream || record.type == Type::Internal)
         return !spread_id(record).empty();  // these types may have no elements
     if (spread_id(record).empty()) return !record.in_pieces;
+    if (is_patched(record)) return !record.in_pieces;
     const uint64_t size = spread_size(record);
     return size > 0 && (!record.in_pieces || size <= kValueBytesMax);
 }
@@ -74,6 +75,11 @@ const std::vector<Space>& element_spaces() {
         return spaces;
     }();
     return kAll;
+}
+
+bool is_patched(const Record& record) {
+    return record.type == Type::Hash && !spread_id(record).empty() &&
+           record.value.size() > kCollectionHeadBytes + 1 && spread_size(record) == 0;
 }
 
 void set_spread_id(Record& record, std::string_view id) {

@@ -33,6 +33,8 @@ bool is_loadable(const Item& item);
 
 // Returns the spaces in which collections store elements, in ascending order.
 const std::vector<Space>& element_spaces();
+// Returns true for the record of a small hash that is stored as a base and patches.
+bool is_patched(const Record& record);
 // Changes the collection id in the record of a collection whose elements are stored separately.
 void set_spread_id(Record& record, std::string_view id);
 // Translates a write of a key, an element, a result, or a range of them into another keyspace.

@@ -40,6 +40,7 @@ protected:
     }
 
     void pass(int64_t ms) { store_.now_ms += ms; }
+    void set_level(Level level) { store_.level = level; }
     size_t last_writes() const { return store_.last_writes; }
     size_t records(Space space) const { return store_.records_in(space); }
     size_t garbage() const { return records(Space::Garbage); }

@@ -72,6 +72,56 @@ TEST_F(Hashes, FollowAMap) {
     }
 }
 
+// The twin gets the same commands at a level without patches.
+TEST_F(Hashes, APatchedOneAnswersLikeOneInASingleRecord) {
+    const auto both = [this](std::vector<std::string> words) {
+        set_level(kNewestLevel);
+        const std::string reply = say(words);
+        words[1] = "twin";
+        set_level(Level::Packs);
+        EXPECT_EQ(reply, say(words)) << words[0];
+    };
+    for (uint64_t seed = 1; seed <= 6 && !HasFailure(); ++seed) {
+        Prng prng(seed);
+        const auto field = [&] { return std::to_string(prng.below(90)); };
+        const auto value = [&] { return std::string(prng.below(50), "ab"[prng.below(2)]); };
+        say({"FLUSHDB"});
+        for (int step = 0; step < 400; ++step) {
+            both({"HSET", "h", field(), value(), field(), value()});
+            if (prng.chance(0.3)) both({"HDEL", "h", field()});
+            if (prng.chance(0.2)) both({"HPEXPIRE", "h", "20", "FIELDS", "1", field()});
+            pass(1);
+            both({"HGETALL", "h"});
+            both({"HLEN", "h"});
+        }
+        ASSERT_EQ(elements(), 2u);
+        both({"HSCAN", "h", "0"});
+        say({"COPY", "h", "copy"});
+        say({"RENAME", "copy", "h"});
+        for (int i = 0; i < 140; ++i) {
+            const std::string name = std::to_string(i);
+            seed % 2 ? both({"HSETNX", "h", name, "v"}) : both({"HDEL", "h", name});
+            both({"HGETALL", "h"});
+        }
+        pass(100);
+        both({"HLEN", "h"});
+        EXPECT_EQ(unreachable(), 0u);
+    }
+}
+
+TEST_F(Hashes, MostChangesOfASmallOneWriteOnlyAPatch) {
+    for (int i = 0; i < 100; ++i)
+        say({"HSET", "h", std::to_string(i), std::string(25, 'v')});
+    ASSERT_EQ(elements(), 2u);
+    size_t bases = 0;
+    for (int i = 0; i < 100; ++i) {
+        say({"HSET", "h", std::to_string(i), std::string(25, 'w')});
+        bases += last_writes() - 1;
+    }
+    EXPECT_GE(bases, 5u);
+    EXPECT_LE(bases, 10u);
+}
+
 TEST_F(Hashes, CountAndAdd) {
     EXPECT_EQ(say({"HINCRBY", "h", "n", "5"}), "5");
     EXPECT_EQ(say({"HINCRBY", "h", "n", "-7"}), "-2");

@@ -2,12 +2,16 @@
 
 #include "base/big_endian.h"
 #include "base/check.h"
+#include "core/store/items.h"
 
 namespace asterias::kv {
 namespace {
 
 constexpr int kDeadlineBytes = 6;
 constexpr size_t kNameBytesUsual = 1024;
+// One of so many changes turns a hash into a patched one, which costs more to read and to delete.
+// So a hash that seldom changes mostly stays in one record, and no record needs a counter.
+constexpr uint64_t kChangesUntilPatched = 16;
 
 int64_t deadline_in(const Bytes& bytes, size_t at) {
     CHECK(bytes.size() >= at + kDeadlineBytes, "a deadline is stored whole");
@@ -36,11 +40,17 @@ Bytes position_of(int64_t deadline_ms, const Bytes& name = {}) {
 
 }  // namespace
 
+Hash::Hash(Run& run, size_t key) : Hash(Collection(run, key, Type::Hash)) {
+    if (run.context.level >= Level::Histories && !collection_.is_spread() &&
+        Prng(run.context.revision.value).below(kChangesUntilPatched) == 0)
+        members_.allow_patches();
+}
+
 Hash::Hash(Collection collection)
     : collection_(std::move(collection)),
       members_(collection_, Members::Values::Some),
       has_deadlines_(collection_.fields_due_ms() != 0),
-      was_spread_(collection_.is_spread()) {
+      was_spread_(members_.is_spread()) {
     wire::Reader rest = members_.rest();
     if (rest.at_end()) return;
     const uint64_t horizon_ms = rest.varint();
@@ -50,6 +60,7 @@ Hash::Hash(Collection collection)
 }
 
 std::optional<RankIndex::Bounds> Hash::bounds_in(const Record& record) {
+    if (is_patched(record)) return std::nullopt;
     wire::Reader rest = Members::rest_in(record);
     rest.varint();  // horizon_ms_
     return RankIndex::bounds_in(Space::Order, std::move(rest));

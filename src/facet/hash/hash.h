@@ -24,7 +24,7 @@ struct Field {
 
 class Hash {
 public:
-    explicit Hash(Run& run, size_t key = 0) : Hash(Collection(run, key, Type::Hash)) {}
+    explicit Hash(Run& run, size_t key = 0);
     explicit Hash(Collection collection);
     Hash(const Hash&) = delete;
     Hash& operator=(const Hash&) = delete;

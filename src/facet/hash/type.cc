@@ -1,5 +1,6 @@
 // What a hash does for commands on any key, and for the leader.
 #include "core/collection/type_operations.h"
+#include "core/store/items.h"
 #include "facet/hash/hash.h"
 
 namespace asterias::kv {
@@ -33,7 +34,7 @@ void expire_fields(Run& run) {
 const TypeOperations& hash_operations() {
     static constexpr TypeOperations kOperations{
         .encoding = [](const Record& record) -> std::string_view {
-            return spread_id(record).empty() ? "listpack" : "hashtable";
+            return spread_id(record).empty() || is_patched(record) ? "listpack" : "hashtable";
         },
         .element_bytes = member_bytes,
         .dumped_as = rdb::Type::Hash,
