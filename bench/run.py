@@ -422,7 +422,9 @@ def main():
         default=os.path.join(ROOT, "build/release/asterias"),
         help="the program that is measured",
     )
-    parser.add_argument("--other", help="another build, for the rows builds and instructions")
+    parser.add_argument(
+        "--other", help="another build, for the rows builds, instructions and redis-benchmark"
+    )
     parser.add_argument("--port-step", type=int, default=1)
     parser.add_argument(
         "--rows",
