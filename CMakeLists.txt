@@ -3,7 +3,7 @@ project(asterias VERSION 0.4.0 LANGUAGES C CXX)
 
 option(ASTERIAS_MUTANTS "compile the planted bugs in (never in a shipped build)" OFF)
 option(ASTERIAS_FUZZ "measure coverage, and add the libFuzzer targets; needs a sanitizer" OFF)
-option(ASTERIAS_OPTIMISE_ALL "optimise cold code too, and record line numbers" OFF)
+set(ASTERIAS_PACKAGE "" CACHE STRING "the build of a package: instrumented, or optimised")
 set(ASTERIAS_BATCH 16 CACHE STRING "how many source files compile as one unit")
 set(ASTERIAS_SANITIZE "" CACHE STRING "sanitizers, e.g. address,undefined")
 
@@ -15,7 +15,7 @@ set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_CXX_FLAGS_DEBUG "-O1 -g -gsplit-dwarf")
 # Without line numbers, a profile or a stack trace still names the functions.
 set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2")
-if(ASTERIAS_OPTIMISE_ALL OR ASTERIAS_SANITIZE)
+if(ASTERIAS_PACKAGE STREQUAL optimised OR ASTERIAS_SANITIZE)
   string(APPEND CMAKE_CXX_FLAGS_RELWITHDEBINFO " -g1")
 endif()
 
@@ -60,6 +60,7 @@ find_package(OpenSSL 3.0 REQUIRED)
 
 enable_testing()
 include(cmake/precompiled.cmake)
+include(cmake/package.cmake)
 include(cmake/modules.cmake)
 include(cmake/programs.cmake)
 add_subdirectory(bench)

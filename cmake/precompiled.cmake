@@ -9,7 +9,7 @@ set(OPTIONS_test -O0)
 # An exception in these layers ends the process, so their units need no code that unwinds the stack.
 # That code takes about a quarter of their time to compile.
 set(LAYERS_WITHOUT_UNWINDING service edge client tool app sim lab)
-if(ASTERIAS_OPTIMISE_ALL OR ASTERIAS_SANITIZE)
+if(ASTERIAS_SANITIZE)
   set(OPTIONS_warm)
   set(OPTIONS_cold)
   set(LAYERS_WITHOUT_UNWINDING)
@@ -95,8 +95,9 @@ function(compile_as level layer)
                        COMMENT "Precompiling ${header}.h" VERBATIM)
     add_custom_target(precompiled_${layer}_${kind} DEPENDS ${header}.pch)
   endif()
-  set(options ${OPTIONS_${level}} ${unwinding}
+  set(options ${OPTIONS_${level}} ${PROFILING_${level}} ${unwinding}
               -Xclang -include-pch -Xclang ${CMAKE_BINARY_DIR}/${header}.pch)
+  set(inputs ${CMAKE_BINARY_DIR}/${header}.pch ${INPUTS_${level}})
   set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS "${options}"
-                                                 OBJECT_DEPENDS ${CMAKE_BINARY_DIR}/${header}.pch)
+                                                 OBJECT_DEPENDS "${inputs}")
 endfunction()

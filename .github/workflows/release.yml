@@ -20,7 +20,7 @@ jobs:
         system: ["debian:12", "debian:13", "ubuntu:24.04"]
         architecture: [amd64, arm64]
     runs-on: ${{ matrix.architecture == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
-    timeout-minutes: 120
+    timeout-minutes: 180
     env:
       SYSTEM: ${{ matrix.system }}
       DEBFULLNAME: ${{ github.repository_owner }}
