@@ -242,6 +242,7 @@ void declare_route(cli::Command& command) {
                       "Listener that serves the route; by default, all");
     add_member_flag(add, "strip-path", "Remove the prefix from the path that the service receives");
     add_member_flag(add, "login", "Admit only users of the cluster");
+    add_member_flag(add, "buffer-requests", "Receive a whole body before calling the service");
     add_member_option(add, "--cache", "cache", "Reuse a response for at most this time", "TIME");
     add_set_option(add, rule);
     auto& apply = add_rule_operation(

@@ -354,7 +354,7 @@ void Passage::write_head() {
 
 void Passage::look_up() {
     write_head();
-    if (route_->cache == Duration()) return forward();
+    if (route_->cache == Duration()) return collect_or_forward();
     reuse_ = std::make_unique<Reuse>(parts_,
                                      Reuse::Subject{.route = route_,
                                                     .head = exchange.head,
@@ -374,7 +374,7 @@ void Passage::ask_cache() {
                     start_refresh(parts_, std::move(background), plan_for(std::move(*target)));
             return answer_from_cache();
         case Reuse::Next::Forward:
-            return forward();
+            return collect_or_forward();
         case Reuse::Next::Refuse:
             return refuse(
                 {504, "not-cached",
@@ -384,7 +384,30 @@ void Passage::ask_cache() {
     }
 }
 
-void Passage::forward() {
+void Passage::collect_or_forward() {
+    if (!route_->buffer_requests || !has_body() || is_grpc_) return forward();
+    if (!collector_)
+        collector_ = std::make_unique<Collector>(parts_, [this] {
+            refuse(not_sent(408, "timeout", "the body has stalled for http-idle-timeout"));
+        });
+    collector_->begin(request_.length) ? outlet_.read_on() : forward();
+}
+
+void Passage::send(const Bytes& piece) {
+    if (!is_collecting()) return exchange.send(piece);
+    if (const auto refusal = collector_->add(piece)) refuse(*refusal);
+}
+
+void Passage::end_request() {
+    if (!is_collecting()) return exchange.end_request();
+    Bytes body = collector_->finish();
+    request_.chunked = false;
+    request_.length = body.size();
+    write_head();
+    forward(std::move(body));
+}
+
+void Passage::forward(std::optional<Bytes> body) {
     auto target = parts_.targets.find(route_->service, parts_.now());
     if (!target) return on_failure(target.error());
     // A response from the cache has no span of a client, so the span comes after the look-up.
@@ -393,7 +416,12 @@ void Passage::forward() {
         write_head();
     }
     if (reuse_) reuse_->rewrite(exchange.head);
-    exchange.start(plan_for(std::move(*target)));
+    Exchange::Plan plan = plan_for(std::move(*target));
+    if (body) {
+        plan.has_body = false;
+        plan.body = std::move(*body);
+    }
+    exchange.start(std::move(plan));
 }
 
 Exchange::Plan Passage::plan_for(TargetPtr target) const {
@@ -547,6 +575,7 @@ void Passage::cancel() {
     ++serial_;
     has_answered_ = false;
     exchange.cancel();
+    if (collector_) collector_->end();
     if (reuse_) reuse_->stop();
     login_.reset();
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "edge/proxy/cache/reuse.h"
+#include "edge/proxy/collector.h"
 #include "edge/proxy/exchange.h"
 #include "edge/proxy/ingress/listeners.h"
 #include "edge/proxy/login.h"
@@ -62,6 +63,10 @@ public:
     bool is_grpc() const { return is_grpc_; }
     void begin();
     void refuse(const Refusal& refusal);
+    // These three take the body of the request, as those of Exchange do.
+    bool is_full() const { return !is_collecting() && exchange.is_full(); }
+    void send(const Bytes& piece);
+    void end_request();
     void resume() { exchange.pause(false); }
     // Returns false if the user has lost the right to make this request.
     bool review() { return !login_ || login_->review(); }
@@ -89,7 +94,9 @@ private:
     void write_head();
     void look_up();
     void ask_cache();
-    void forward();
+    bool is_collecting() const { return collector_ && collector_->is_open(); }
+    void collect_or_forward();
+    void forward(std::optional<Bytes> body = {});
     Exchange::Plan plan_for(TargetPtr target) const;
     Sender sender() const { return {&request_, client_.address, login_ ? login_->name() : ""}; }
     route::Hooked hooked() const;
@@ -132,6 +139,7 @@ private:
     const std::unique_ptr<edge::HopSpans> spans_ = edge::HopSpans::if_on(parts_.gateway.tracer);
     std::unique_ptr<Login> login_;
     std::unique_ptr<Reuse> reuse_;
+    std::unique_ptr<Collector> collector_;
     edge::Anchor<Passage> anchor_{*this};
 };
 

@@ -32,7 +32,7 @@ port::Consumed Session::on_data(const Bytes& available) {
     while (at < available.size()) {
         const bool takes_body =
             (stage_ == Stage::Tunnel || (stage_ == Stage::Working && !http_.has_read_body())) &&
-            !passage_.exchange.is_full();
+            !passage_.is_full();
         if (stage_ != Stage::Head && !takes_body) {
             if (http2_) return {at + http2_->on_data(available.suffix(at)).bytes, 0};
             if (stage_ != Stage::Ended) connection_->pause_reading(true);
@@ -73,7 +73,7 @@ bool Session::read_head(const Bytes& input, size_t& at) {
 
 bool Session::read_body(const Bytes& input, size_t& at) {
     if (stage_ == Stage::Tunnel) {
-        passage_.exchange.send(input.suffix(std::exchange(at, input.size())));
+        passage_.send(input.suffix(std::exchange(at, input.size())));
         return true;
     }
     const auto piece = http_.read_piece(input.view(), at);
@@ -82,8 +82,8 @@ bool Session::read_body(const Bytes& input, size_t& at) {
         return true;
     }
     if (!*piece) return false;
-    passage_.exchange.send(input.slice(at - (*piece)->size(), (*piece)->size()));
-    if (http_.has_read_body()) passage_.exchange.end_request();
+    passage_.send(input.slice(at - (*piece)->size(), (*piece)->size()));
+    if (http_.has_read_body()) passage_.end_request();
     return true;
 }
 
@@ -104,7 +104,7 @@ void Session::begin_answer(std::string& head, int status, std::optional<uint64_t
     stage_ = Stage::Tunnel;
     connection_->out().append(head.append("Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n"));
     http_.close();
-    if (has_client_ended_) passage_.exchange.end_request();
+    if (has_client_ended_) passage_.end_request();
     connection_->pause_reading(false);
 }
 
@@ -167,7 +167,7 @@ void Session::on_drained() {
 void Session::on_end_of_stream() {
     if (http2_) return http2_->on_end_of_stream();
     has_client_ended_ = true;
-    if (stage_ == Stage::Tunnel) return passage_.exchange.end_request();
+    if (stage_ == Stage::Tunnel) return passage_.end_request();
     stage_ == Stage::Working && !http_.has_read_body() ? break_off() : finish();
 }
 

@@ -128,6 +128,7 @@ void read_http_route(Form& form, Route& route) {
         form.refuse("listeners", "takes one or more names from proxy-listeners, or default");
     form.flag("strip-path", route.strip_path);
     form.flag("login", route.login);
+    form.flag("buffer-requests", route.buffer_requests);
     route.request_headers = read_header_rules(form, "request-headers");
     route.response_headers = read_header_rules(form, "response-headers");
     read_cache(form, route);
@@ -318,13 +319,15 @@ std::optional<json::Mistake> check(Kind kind, std::string_view name, const json:
     return mistake_of(read_rule<bool>(document, [](Form&, bool&) {}));
 }
 
-bool needs_upgrade(const json::Value& document) {
+kv::Level level_of(const json::Value& document) {
     constexpr std::string_view kNewMembers[] = {"cache-default", "cache-stale", "cache-credentials",
                                                 "cache-header",  "listeners",   "protocol",
                                                 "proxy-protocol"};
     std::optional<json::Mistake> mistake;
     Form form(document, mistake);
-    return std::ranges::any_of(kNewMembers, [&form](auto name) { return form.has(name); });
+    const auto has = [&form](std::string_view name) { return form.has(name); };
+    if (has("buffer-requests")) return kv::Level::Histories;
+    return std::ranges::any_of(kNewMembers, has) ? kv::Level::Packs : kv::Level::Sections;
 }
 
 bool is_framing(std::string_view name) { return http::is_framing(http::known_field(name)); }

@@ -7,6 +7,7 @@
 
 #include "core/balance/balancer.h"
 #include "core/balance/breaker.h"
+#include "core/store/level.h"
 #include "facet/route/forwarded.h"
 #include "facet/route/limits.def"
 #include "wire/json/form.h"
@@ -54,6 +55,7 @@ struct Route {
     std::vector<std::string> listeners{};  // the names of those that serve it, or empty for all
     bool strip_path = false;
     bool login = false;
+    bool buffer_requests = false;
     std::vector<Limit> limit{};
     HeaderRules request_headers{}, response_headers{};
     Duration cache{};                         // the longest time for which a response is reused
@@ -105,8 +107,8 @@ Read<balance::Held> read_breaker(const json::Value& document);
 
 // Checks the name and the document of any rule, and compiles its hooks.
 std::optional<json::Mistake> check(Kind kind, std::string_view name, const json::Value& document);
-// Whether the rule has a member for which a node before kv::Level::Packs would ignore all of it.
-bool needs_upgrade(const json::Value& document);
+// Nodes before this level would ignore the whole rule, because they do not know one of its members.
+kv::Level level_of(const json::Value& document);
 // Returns an error message if `name` is not valid for a rule of this kind.
 std::optional<std::string> check_name(Kind kind, std::string_view name);
 

@@ -48,6 +48,30 @@ def test_large_bodies_arrive_whole(site, chunked):
     assert site.ask("PUT", "/", pieces if chunked else body).body == body
 
 
+@pytest.mark.parametrize("size", [0, 5, 3 << 20])
+def test_a_buffered_body_gets_its_length(site, size):
+    backend, body = site.add(), os.urandom(size)
+    site.route(buffer_requests=True)
+    assert site.ask("POST", "/", iter([body[:3], body[3:]])).body == (body or backend.id.encode())
+    headers = backend.seen[0].headers
+    assert (headers["Content-Length"], headers["Transfer-Encoding"]) == (str(size), None)
+
+
+def test_an_unfinished_buffered_body_reaches_no_service_and_is_freed(site):
+    backend, held = site.add(), functools.partial(site.node.metric, "asterias_proxy_upload_bytes")
+    site.route(buffer_requests=True)
+    head = f"PUT / HTTP/1.1\r\nHost: {site.name}\r\nExpect: 100-continue\r\n".encode()
+    with site.connect() as client:
+        client.sendall(head + b"Content-Length: 900\r\n\r\n")
+        assert client.recv(100).startswith(b"HTTP/1.1 100") and held() == 900
+    poll(lambda: held() == 0, PATIENCE, "the end of the upload")
+    size = (64 << 20) + 1
+    chunked = head + b"Transfer-Encoding: chunked\r\n\r\n%x\r\n" % size + bytes(size)
+    assert b"HTTP/1.1 413" in site.exchange(chunked)
+    assert held() == 0 and not backend.clients
+    assert len(site.ask("PUT", "/", bytes(size)).body) == size
+
+
 def test_a_response_is_streamed_and_its_break_is_seen(site):
     go = threading.Event()
 

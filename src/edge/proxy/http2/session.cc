@@ -18,7 +18,7 @@ void ClientStream::on_event(const http2::Event& event) {
             return take(event.data);
         case http2::Event::Kind::End:
             is_end_held_ = passage_.has_body();
-            if (held_.empty() && !passage_.exchange.is_full()) pass_end();
+            if (held_.empty() && !passage_.is_full()) pass_end();
             return;
         case http2::Event::Kind::Room:
             return passage_.resume();
@@ -40,23 +40,23 @@ void ClientStream::begin(std::string_view head) {
 
 // Held bytes are not released, so the stream's window bounds them.
 void ClientStream::take(const Bytes& piece) {
-    if (!held_.empty() || passage_.exchange.is_full()) {
+    if (!held_.empty() || passage_.is_full()) {
         held_ += piece.view();
         return;
     }
-    passage_.exchange.send(piece);
+    passage_.send(piece);
     session_.endpoint().release(id_, piece.size());
 }
 
 void ClientStream::pass_end() {
-    if (std::exchange(is_end_held_, false)) passage_.exchange.end_request();
+    if (std::exchange(is_end_held_, false)) passage_.end_request();
 }
 
 void ClientStream::read_on() {
     if (std::exchange(expects_continue_, false))
         session_.endpoint().send_interim(id_, "HTTP/1.1 100 Continue\r\n");
     if (!held_.empty()) {
-        passage_.exchange.send(Bytes::copy(held_));
+        passage_.send(Bytes::copy(held_));
         session_.endpoint().release(id_, held_.size());
         std::string().swap(held_);
     }

@@ -189,7 +189,7 @@ Board::Board(Registry& registry, size_t cache_bytes_max)
       connections(registry.gauge("asterias_proxy_connections",
                                  "Clients that are connected to the proxy or to a TCP route.")),
       upload_bytes(registry.gauge("asterias_proxy_upload_bytes",
-                                  "Part of proxy-upload-bytes-max that HTTP/2 connections hold.")),
+                                  "Part of proxy-upload-bytes-max that requests hold.")),
       unrouted(registry.counter("asterias_proxy_unrouted_total",
                                 "Requests that were malformed, or that matched no route.")),
       limited(registry.counter("asterias_proxy_limited_total",
