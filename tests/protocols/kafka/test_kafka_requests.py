@@ -125,6 +125,14 @@ def test_a_fetch_waits_for_enough_bytes_in_any_of_its_groups(node, wire):
     assert [one[0] for one in partitions if one[-1]] == [2, 5]
 
 
+@pytest.mark.parametrize("limit", ["each", "most"])
+def test_a_fetch_with_a_backlog_does_not_wait_for_bytes_that_cannot_fit(wire, limit):
+    topic = wire.create()
+    for _ in range(3):
+        wire.produce(topic, batch(1000 * b"x"), 0)
+    assert len(wire.fetch(topic, wait=1 << 30, least=2500, **{limit: 2500})[2]) == 2
+
+
 def test_a_waiting_fetch_ends_with_its_topic_and_with_its_client(node, wire):
     topic = wire.create()
     request = fetch_request(topic, {0: 0}, wait=1 << 30)

@@ -241,6 +241,20 @@ bool rest(Resting& resting, const FetchTerms& terms, const Slots& slots) {
     return true;
 }
 
+// Whole batches seldom fill a partition's limit exactly. As in Kafka, a partition with more records
+// than it has returned counts with its limit.
+size_t available_bytes(const Slots& slots, const FetchTerms& terms) {
+    size_t bytes = 0;
+    for (const Slot& slot : slots.all) {
+        const std::vector<Bytes> batches = records::split(slot.batches.bytes);
+        const auto last = records::read_head(batches.empty() ? "" : batches.back().view());
+        const int64_t next = last ? last->last_offset() + 1 : slot.at;
+        const int64_t end = terms.reads_committed ? slot.position.stable : slot.position.end;
+        bytes += std::max(slot.batches.bytes.size(), next < end ? slot.bytes : 0);
+    }
+    return bytes;
+}
+
 // Reads until the fetch has enough bytes or times out. The references must outlive the task.
 port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, Wait& wait,
                     bool is_resumed) {
@@ -260,6 +274,7 @@ port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, W
             bytes += slot.batches.bytes.size();
         }
         if (bytes >= terms.bytes_min) co_return;
+        if (bytes > 0 && available_bytes(slots, terms) >= terms.bytes_min) co_return;
         exchange.parts.metrics.waiting.add(1);
         if (bytes > 0) {
             Wait pause = exchange.new_wait();
