@@ -49,11 +49,35 @@ void set_idle(Store& store, const Queue& queue, const std::string& key, Consumer
     if (is_idle && queue.state.ready > 0) store.want(BackgroundTask::Serve, queue.id);
 }
 
+// The key of the consumer that is to replace the single active one. As in RabbitMQ, only a quorum
+// queue lets a higher priority take over.
+std::optional<std::string> successor_of(Store& store, const Queue& queue, const Consumer& active) {
+    if (queue.state.consumers < 2) return std::nullopt;
+    const kv::Pair first = store.with_prefix(key_of(Kind::Listener, queue.id), 1).at(0);
+    if (number_at<uint32_t>(first.key.view(), kRankAtInIndex) >= active.rank) return std::nullopt;
+    const auto arguments = amqp::read_table(queue.definition.arguments);
+    const auto* type = amqp::find_field(arguments, "x-queue-type");
+    return type && type->value.view() == "quorum" ? std::optional(first.value.str()) : std::nullopt;
+}
+
+void refresh_active(Store& store, const Queue& queue);
+
+// A consumer that is being replaced gets no more messages, and first settles those that it has.
 void refresh(Store& store, const Queue& queue, const std::string& key, Consumer& consumer) {
-    const bool is_active = queue.state.active.empty() || queue.state.active.view() == key;
+    const bool is_only = queue.state.active.view() == key;
+    const auto successor = is_only ? successor_of(store, queue, consumer) : std::nullopt;
+    const bool is_active = queue.state.active.empty() || (is_only && !successor);
     set_idle(store, queue, key, consumer,
              is_active && !consumer.parked &&
                  (consumer.prefetch == 0 || consumer.unacked < consumer.prefetch));
+    if (!successor || consumer.unacked > 0) return;
+    queue.state.active = Bytes::copy(*successor);
+    refresh_active(store, queue);
+}
+
+void refresh_active(Store& store, const Queue& queue) {
+    if (const std::string key = queue.state.active.str(); !key.empty())
+        refresh(store, queue, key, consumer_at(store, key));
 }
 
 // The key of the consumer whose turn it is, or nothing.
@@ -115,12 +139,11 @@ void remove_consumer(Store& store, const std::string& key) {
     if (--state.consumers == 0 && queue->definition.flags & flag::kAutoDelete)
         return void(delete_queue(store, *queue));
     note_use(store, *queue);
-    if (state.active.view() != key) return;
-    state.active = {};
-    for (const kv::Pair& next : store.with_prefix(key_of(Kind::Listener, queue->id), 1)) {
-        state.active = next.value;
-        refresh(store, *queue, next.value.str(), consumer_at(store, next.value.str()));
+    if (state.active.view() == key) {
+        const auto next = store.with_prefix(key_of(Kind::Listener, queue->id), 1);
+        state.active = next.empty() ? Bytes() : next[0].value;
     }
+    refresh_active(store, *queue);
 }
 
 // The caller ends the delivery of its message.
@@ -159,6 +182,7 @@ Checked<uint64_t> consume(Store& store, const Bytes& session, const Queue& queue
     if (state.consumers++ == 0 && queue.settings().has_one_active) state.active = Bytes::copy(key);
     note_use(store, queue);
     refresh(store, queue, key, consumer);
+    refresh_active(store, queue);
     return consumer.order;
 }
 

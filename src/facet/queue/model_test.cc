@@ -172,7 +172,8 @@ Step random_step(Dice& dice, TestChannel& channel, uint64_t consumer) {
         R"({"x-max-length":1,"x-overflow":"reject-publish-dlx","x-dead-letter-exchange":"x1"})",
         R"({"x-message-ttl":200,"x-dead-letter-strategy":"at-least-once",)"
         R"("x-dead-letter-exchange":"x0"})",
-        R"({"x-single-active-consumer":true,"x-delivery-limit":1,"x-dead-letter-exchange":"x1"})",
+        R"({"x-single-active-consumer":true,"x-queue-type":"quorum",)"
+        R"("x-delivery-limit":1,"x-dead-letter-exchange":"x1"})",
         R"({"x-message-ttl":300,"x-max-priority":2,"x-dead-letter-exchange":"x1"})"};
     const size_t which = dice.below(std::size(kArguments)), what = dice.below(24);
     const Bytes queue = Bytes::copy("q" + std::to_string(which)),

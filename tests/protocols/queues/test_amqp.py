@@ -425,6 +425,21 @@ def test_a_single_active_consumer_hands_over_to_the_next(channel, other):
     assert waiting.wait_for(2) == list("bc")
 
 
+def test_a_higher_priority_takes_a_quorum_queue_over_after_the_last_ack(channel, other):
+    queue = new_queue(channel, {"x-single-active-consumer": True, "x-queue-type": "quorum"})
+    standby = Inbox(other, queue)
+    put(channel, queue, "a")
+    standby.wait_for(1)
+    channel.basic_cancel(Inbox(channel, queue, arguments={"x-priority": 10}).tag)
+    put(channel, queue, "b")
+    standby.wait_for(2)
+    preferred = Inbox(channel, queue, arguments={"x-priority": 10})
+    put(channel, queue, "c")
+    other.basic_ack(standby.methods[0].delivery_tag)
+    other.basic_reject(standby.methods[1].delivery_tag)
+    assert (preferred.wait_for(2), standby.bodies) == (list("bc"), list("ab"))
+
+
 def test_an_exclusive_consumer_is_the_only_one(channel, other):
     queue = new_queue(channel)
     alone = Inbox(other, queue, exclusive=True)
