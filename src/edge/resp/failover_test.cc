@@ -57,10 +57,27 @@ TEST_F(Failover, TheMasterIsAliveAndEachChangeIsAnnounced) {
     b.say(listener, "PSUBSCRIBE *\r\n");
     down = {2};
     EXPECT_EQ(b.say(asker, ask), "*2\r\n$2\r\nn1\r\n$4\r\n6379\r\n");
-    EXPECT_TRUE(listener.received.ends_with("mymaster n2 6379 n1 6379\r\n"));
+    EXPECT_TRUE(listener.received.contains("mymaster n2 6379 n1 6379\r\n"));
     leader = 3;
     b.world.run_for(seconds(1));
     EXPECT_TRUE(listener.received.ends_with("mymaster n1 6379 n3 6379\r\n"));
+}
+
+// node-redis listens to this pattern, and not to +switch-master.
+TEST_F(Failover, TheLossAndReturnOfANodeAreAnnouncedOnBothPorts) {
+    sim::Collector &sentinel = b.connect(kSentinelPort), &redis = b.connect(), &all = b.connect();
+    b.say(sentinel, "PSUBSCRIBE [-+]sdown\r\n");
+    b.say(redis, "PSUBSCRIBE [-+]sdown\r\n");
+    b.say(all, "PSUBSCRIBE *\r\n");
+    down = {2};
+    b.world.run_for(seconds(1));
+    EXPECT_TRUE(redis.received.contains("\n+sdown\r"));
+    EXPECT_TRUE(redis.received.ends_with(" n2 6379 @ mymaster n1 6379\r\n"));
+    down = {};
+    b.world.run_for(seconds(1));
+    EXPECT_TRUE(redis.received.contains("\n-sdown\r"));
+    EXPECT_EQ(sentinel.received, redis.received);
+    EXPECT_FALSE(all.received.contains("sdown"));
 }
 
 TEST_F(Failover, ASentinelThatIsCutOffEndsItsConnections) {

@@ -1,5 +1,7 @@
 #include "edge/resp/subscriber.h"
 
+#include <ranges>
+
 #include "base/databases.h"
 #include "base/glob.h"
 #include "edge/resp/limits.def"
@@ -12,6 +14,11 @@ using pubsub::Kind;
 using resp::CommandId;
 
 namespace {
+
+// On the Redis port, any other name or pattern stands for the channels of applications.
+bool is_of_sentinel(std::string_view name) {
+    return name == kSwitchChannel || name == "+sdown" || name == "-sdown" || name == "[-+]sdown";
+}
 
 struct Verb {
     Kind kind;
@@ -227,7 +234,7 @@ pubsub::Messages::Taken Subscriber::listen(Kind kind, const resp::Request& reque
     else if (count(Kind::Channel) + count(Kind::Pattern) + names.size() > kSentinelSubscriptionsMax)
         taken = Full;
     if (taken == Full) return taken;
-    if (client_.is_sentinel || std::ranges::count(names, kSwitchChannel) > 0)
+    if (client_.is_sentinel || std::ranges::any_of(names, is_of_sentinel))
         client_.door.sentinel.add(client_.id, *this);
     for (auto& name : names) {
         names_of(kind).insert(std::move(name));
@@ -276,19 +283,21 @@ void Subscriber::push(const pubsub::Message& message, const std::string* pattern
     client_.pushes.enforce_limit();
 }
 
-// On the Redis port, a pattern stands for the channels of applications.
-void Subscriber::on_switch(const Bytes& message) {
-    const pubsub::Message event{Kind::Channel, Bytes::literal(kSwitchChannel), message};
-    if (names_of(Kind::Channel).contains(std::string(kSwitchChannel))) push(event, nullptr);
-    if (!client_.is_sentinel) return;
-    for (const std::string& pattern : names_of(Kind::Pattern))
-        if (Glob(pattern).matches(kSwitchChannel)) push(event, &pattern);
+void Subscriber::on_event(std::string_view channel, const Bytes& message) {
+    const pubsub::Message event{Kind::Channel, Bytes::copy(channel), message};
+    if (names_of(Kind::Channel).contains(std::string(channel))) push(event, nullptr);
+    for (const std::string& pattern : names_of(Kind::Pattern)) {
+        if (!client_.is_sentinel && !is_of_sentinel(pattern)) continue;
+        const std::string full = channel_prefix(client_.is_sentinel ? 0 : application_) + pattern;
+        if (Glob(pattern).matches(channel)) push(event, &full);
+    }
 }
 
 // A library that listens to only one Sentinel then turns to another.
 void Subscriber::on_cut_off() {
     if (client_.ended) return;
-    if (!client_.is_sentinel && !names_of(Kind::Channel).contains(std::string(kSwitchChannel)))
+    if (!client_.is_sentinel &&
+        std::ranges::none_of(subscriptions_ | std::views::join, is_of_sentinel))
         return;
     client_.door.metrics.no_majority.add();
     client_.end();

@@ -60,21 +60,34 @@ size_t Sentinel::live_count() const {
 // that `default` serves even if most nodes are down.
 void Sentinel::look() {
     edge::Replication& replication = gateway_.replication;
-    layout_ = replication.layout();
+    const edge::Layout earlier = std::exchange(layout_, replication.layout());
     const edge::Layout::Run& first = layout_.runs.front();
     replication.renew(first.group);
     is_cut_off_ = 2 * live_count() <= layout_.nodes.size() && !replication.fresh(first.group);
     if (is_cut_off_ && master_) return;
-    const Node* next = live_node(first.leader);
+    choose_master();
+    for (const Node& node : earlier.nodes)
+        if (master_ && node.is_alive != (live_node(node.id) != nullptr))
+            announce(node.is_alive ? "+sdown" : "-sdown",
+                     "sentinel " + id_of(node.id) + " " + with_blank(node.redis) + " @ ",
+                     with_blank(master_->redis));
+}
+
+void Sentinel::choose_master() {
+    const Node* next = live_node(layout_.runs.front().leader);
     if (!next && master_) next = live_node(master_->id);
     if (!next) next = &*std::ranges::find_if(layout_.nodes, &Node::is_alive);  // this node is one
     const std::optional<Node> before = std::exchange(master_, *next);
     if (!before || before->redis == next->redis) return;
+    announce(kSwitchChannel, "", with_blank(before->redis) + " " + with_blank(next->redis));
+}
+
+void Sentinel::announce(std::string_view channel, const std::string& before,
+                        const std::string& after) {
     for (const std::string& name : names_) {
-        const Bytes message =
-            Bytes::copy(name + " " + with_blank(before->redis) + " " + with_blank(next->redis));
+        const Bytes message = Bytes::copy((before + name).append(" ").append(after));
         for (const auto& [id, listener] : listeners_)
-            listener->on_switch(message);
+            listener->on_event(channel, message);
     }
 }
 

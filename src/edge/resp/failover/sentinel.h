@@ -2,7 +2,8 @@
 // (docs/internals/adr/0083-failover-of-redis-clients.md).
 // 1. The master is the leader of `default`, or of its first partition, so that all nodes name the
 //    same one. While no live leader is known, the master stays, or is the first live node.
-// 2. Every change of the master is announced on the channel +switch-master.
+// 2. Every change of the master is announced on the channel +switch-master. Every node is a
+//    Sentinel, so its loss and its return are announced on +sdown and -sdown.
 // 3. A node that is cut off from the majority names no master.
 // 4. There are no replicas to choose from, because every node takes writes.
 // Threading: one shard. Reference: https://redis.io/docs/latest/develop/reference/sentinel-clients/
@@ -22,7 +23,7 @@ class Sentinel {
 public:
     class Listener {
     public:
-        virtual void on_switch(const Bytes& message) = 0;
+        virtual void on_event(std::string_view channel, const Bytes& message) = 0;
         virtual void on_cut_off() = 0;
 
     protected:
@@ -46,6 +47,9 @@ private:
     using Node = edge::Layout::Node;
 
     void look();
+    void choose_master();
+    // The message is the master's name between the two texts.
+    void announce(std::string_view channel, const std::string& before, const std::string& after);
     void watch();
     const Node* live_node(NodeId id) const;
     size_t live_count() const;
