@@ -244,7 +244,7 @@ s3::Fault fault_of(const file::Failure& failure) {
     struct Row {
         file::Refusal why;
         int status;
-        std::string_view code;
+        std::string_view code, condition{};
     };
     // Only with InternalError is it unknown whether the request has taken effect.
     constexpr Row kRows[] = {{Invalid, 400, "InvalidArgument"},
@@ -256,8 +256,8 @@ s3::Fault fault_of(const file::Failure& failure) {
                              {BucketNotEmpty, 409, "BucketNotEmpty"},
                              {TooManyBuckets, 400, "TooManyBuckets"},
                              {NoObject, 404, "NoSuchKey"},
-                             {Exists, 412, "PreconditionFailed"},
-                             {Changed, 412, "PreconditionFailed"},
+                             {Exists, 412, "PreconditionFailed", "If-None-Match"},
+                             {Changed, 412, "PreconditionFailed", "If-Match"},
                              {NoMultipart, 404, "NoSuchUpload"},
                              {BadPart, 400, "InvalidPart"},
                              {PartsOutOfOrder, 400, "InvalidPartOrder"},
@@ -280,7 +280,7 @@ s3::Fault fault_of(const file::Failure& failure) {
                              {Full, 507, "InsufficientStorage"}};
     const auto row = std::ranges::find(kRows, failure.why, &Row::why);
     if (row == std::end(kRows)) return {500, "InternalError", std::string(failure.sentence())};
-    return {row->status, row->code, std::string(failure.sentence())};
+    return {row->status, row->code, std::string(failure.sentence()), row->condition};
 }
 
 }  // namespace asterias::edge_s3

@@ -190,7 +190,7 @@ Served get_object(S3Call& call) {
     const auto verdict = s3::precondition_of(request, "", entry.etag, entry.modified_ms / 1000);
     if (verdict == s3::Precondition::NotModified) co_return call.respond(304, fields);
     if (verdict == s3::Precondition::Fails)
-        co_return s3::fault(412, "PreconditionFailed", "a condition of the request does not hold");
+        co_return s3::fault(412, "PreconditionFailed", "the object is not the expected one");
     const auto [range, status] = CO_TRY(select_bytes(request, object, fields));
     if (request.method == "GET" && range.length > 0) {
         edge::Download download(call.files, object, {range.offset, range.length},

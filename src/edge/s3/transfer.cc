@@ -298,7 +298,7 @@ port::Task<Checked<Source>> find_source(S3Call& call) {
     const file::Entry& entry = source.object.entry;
     if (s3::precondition_of(call.request, "x-amz-copy-source-", entry.etag,
                             entry.modified_ms / 1000) != s3::Precondition::Holds)
-        co_return s3::fault(412, "PreconditionFailed", "a condition on the source does not hold");
+        co_return s3::fault(412, "PreconditionFailed", "the source is not the expected one");
     co_return source;
 }
 

@@ -392,7 +392,7 @@ Served put_bucket_tagging(S3Call& call) {
     const std::string text = CO_TRY(co_await call.read_document());
     http::Pairs tags = CO_TRY(s3::read_tagging(text, s3::kBucketTagsMax));
     CO_TRY(co_await store_bucket_tags(call, std::move(tags)));
-    co_return call.respond(204);
+    co_return call.respond(200);  // as MinIO does; minio-js accepts no 204
 }
 
 Served delete_bucket_tagging(S3Call& call) {

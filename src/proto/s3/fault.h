@@ -11,6 +11,7 @@ struct Fault {
     int status;
     std::string_view code;  // a literal
     std::string message;
+    std::string_view condition{};  // a literal: the header that has caused status 412
 };
 
 // TRY and CO_TRY work with it.

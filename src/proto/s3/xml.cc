@@ -20,7 +20,9 @@ void append_escaped(std::string& out, std::string_view text) {
         const auto c = static_cast<uint8_t>(text[0]);
         if (bytes == 0 || c == 0)
             out += "\xEF\xBF\xBD";
-        else if (c == '&' || c == '<' || c == '>' || c < ' ')
+        else if (c == '&' || c == '<' || c == '>')  // minio-js decodes no numeric reference
+            out += c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;";
+        else if (c < ' ')
             out.append("&#").append(std::to_string(c)).append(";");
         else
             out += text.substr(0, bytes);
@@ -149,13 +151,13 @@ std::string Document::finish() {
 
 std::string document_of(const Fault& fault, const Occasion& occasion) {
     Document error("Error");
-    error.text("Code", fault.code).text("Message", without_controls(fault.message));
+    // s3fs recognises a changed object by this word, which Amazon's message has.
+    const std::string lead = fault.status == 412 ? "one of the pre-conditions has failed: " : "";
+    error.text("Code", fault.code).text("Message", lead + without_controls(fault.message));
     const std::pair<std::string_view, std::string_view> members[] = {
-        {"Key", occasion.name.key},
-        {"BucketName", occasion.name.bucket},
-        {"Resource", occasion.resource},
-        {"RequestId", occasion.request_id},
-        {"HostId", occasion.host_id}};
+        {"Condition", fault.condition},       {"Key", occasion.name.key},
+        {"BucketName", occasion.name.bucket}, {"Resource", occasion.resource},
+        {"RequestId", occasion.request_id},   {"HostId", occasion.host_id}};
     for (const auto& [name, value] : members)
         if (!value.empty()) error.text(name, value);
     return error.finish();

@@ -8,7 +8,7 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from _s3 import MIB, client, code_of, content, crc32_text
+from _s3 import MIB, client, code_of, content, crc32_text, send
 
 ODD_KEYS = ["a b+c%20&d=e?#", "/lead", "a//b", "a/../b", "dir/", "<é>😀", "tab\tline\r\n", "~!*'()"]
 
@@ -75,6 +75,16 @@ def test_reads_follow_their_conditions(s3, bucket):
     assert read(IfNoneMatch=tag) == read(IfModifiedSince=changed) == "304"
     assert read(IfMatch='"x"') == read(IfUnmodifiedSince=before) == "PreconditionFailed"
     assert read(IfMatch=tag, IfUnmodifiedSince=before) is read(IfModifiedSince=before) is None
+
+
+def test_answers_have_the_forms_that_minio_js_and_s3fs_need(node, s3, bucket):
+    path = f"/{bucket}/%3C%26%3E"
+    assert send(node, "PUT", path, b"v")[0] == 200
+    assert b"<Key>&lt;&amp;&gt;</Key>" in send(node, "GET", f"/{bucket}")[2]
+    assert b"<Condition>If-None-Match<" in send(node, "PUT", path, b"w", {"If-None-Match": "*"})[2]
+    assert b"pre-conditions" in send(node, "GET", path, None, {"If-Match": '"x"'})[2]
+    tagged = s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    assert tagged["ResponseMetadata"]["HTTPStatusCode"] == 200
 
 
 @pytest.mark.parametrize("listing", ["list_objects", "list_objects_v2"])
