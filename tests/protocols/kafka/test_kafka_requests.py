@@ -1,6 +1,7 @@
 """Single requests on the Kafka port: versions, the mistakes of other brokers, and bad input."""
 import gzip
 import random
+import select
 import socket
 import struct
 
@@ -126,11 +127,16 @@ def test_a_fetch_waits_for_enough_bytes_in_any_of_its_groups(node, wire):
 
 
 @pytest.mark.parametrize("limit", ["each", "most"])
-def test_a_fetch_with_a_backlog_does_not_wait_for_bytes_that_cannot_fit(wire, limit):
+def test_a_fetch_with_a_backlog_does_not_wait_for_bytes_that_cannot_fit(node, wire, limit):
     topic = wire.create()
     for _ in range(3):
         wire.produce(topic, batch(1000 * b"x"), 0)
-    assert len(wire.fetch(topic, wait=1 << 30, least=2500, **{limit: 2500})[2]) == 2
+    request = fetch_request(topic, {0: 0}, wait=1 << 30, least=2500, **{limit: 2500})
+    await_waiting(node, 0)
+    wire.send(request)
+    while not select.select([wire.socket], [], [], 0.05)[0]:
+        assert node.metric("asterias_kafka_waiting_fetches") == 0
+    assert 2000 < len(wire.receive(request).topics[0][1][0][-1]) < 2500
 
 
 def test_a_waiting_fetch_ends_with_its_topic_and_with_its_client(node, wire):
