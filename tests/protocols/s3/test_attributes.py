@@ -123,7 +123,7 @@ def test_each_response_has_its_own_request_id_which_an_error_repeats(node, bucke
     assert [element(name, bad[2])[0] for name in names] == [
         "NoSuchKey",
         bucket,
-        "no&#60;ne",
+        "no&lt;ne",
         bad[1]["x-amz-request-id"],
         bad[1]["x-amz-id-2"],
     ]
@@ -145,7 +145,7 @@ def test_the_probes_and_listings_of_minio_are_served(node, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", ContentType="a/b", Metadata=metadata, Tagging="t=%40")
     assert b"UserMetadata" not in send(node, "GET", f"/{bucket}?list-type=2")[2]
     listing = send(node, "GET", f"/{bucket}?list-type=2&metadata=true")[2]
-    assert element("X-Amz-Meta-Mc-Attrs", listing) == ["&#60;1&#62;"] and b"a*b" not in listing
+    assert element("X-Amz-Meta-Mc-Attrs", listing) == ["&lt;1&gt;"] and b"a*b" not in listing
     assert (element("content-type", listing), element("UserTags", listing)) == (["a/b"], ["t=%40"])
 
 
