@@ -37,6 +37,8 @@ def test_each_command_has_a_summary_and_an_example_in_both_forms_of_help():
         if path != ("sim",):
             text = printed("help", *path)
             assert text == printed(*path, "--help") and "Example" in text
+            for names in re.findall(r"(?:Needs|Excludes):((?: --\S+)+)", text):
+                assert names.split() == sorted(names.split())
 
 
 @pytest.mark.parametrize(

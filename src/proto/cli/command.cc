@@ -102,6 +102,24 @@ void declare(CLI::App& app, const Command& command) {
         declare(*app.add_subcommand(below.name, below.help), below);
 }
 
+// CLI11 orders the options behind these labels by their addresses, which differ from run to run.
+class SortedHelp final : public CLI::Formatter {
+public:
+    std::string make_option_opts(const CLI::Option* option) const override {
+        std::string text = Formatter::make_option_opts(option);
+        for (const auto& [label, others] : {std::pair(" Needs: ", option->get_needs()),
+                                            std::pair(" Excludes: ", option->get_excludes())}) {
+            Words names;
+            for (const CLI::Option* other : others)
+                names.push_back(other->get_name());
+            std::ranges::sort(names);
+            const std::string sorted = label + join_text(names, " ");
+            if (!names.empty()) text.replace(text.rfind(label), sorted.size(), sorted);
+        }
+        return text;
+    }
+};
+
 void report_given(const CLI::App& app, Command& command) {
     for (Option& option : command.options) {
         option.is_given = app.count(option.names[0]) > 0;
@@ -268,6 +286,7 @@ Words split(std::string_view text, char separator) {
 Parsed parse(Command& program, const Words& words) {
     using enum Parsed::Outcome;
     CLI::App app(program.help, program.name);
+    app.formatter(std::make_shared<SortedHelp>());
     declare(app, program);
     Parsed parsed{.command = &program};
     try {
