@@ -148,7 +148,15 @@ def recover(home: Home, data: Path, base: str, at: str, keeps_outboxes: bool) ->
     newest = max((name for name in ends if f"{name}.gz" > last and "." not in name), default="")
     Path(archive.FETCHED_FILE).touch()
     settings = {"restore_command": archive.command_for("recover", files)}
-    if at:
+    if at.startswith("position "):
+        timeline, position = map(int, at.split()[1:])
+        settings |= {
+            "recovery_target_lsn": f"{position >> 32:X}/{position & 0xFFFFFFFF:X}",
+            "recovery_target_inclusive": "off",
+            "recovery_target_timeline": str(timeline),
+            "recovery_target_action": "promote",
+        }
+    elif at:
         settings |= {"recovery_target_time": at, "recovery_target_action": "promote"}
     elif points and not newest:
         settings |= {"recovery_target_name": points[0], "recovery_target_action": "promote"}

@@ -2,6 +2,8 @@
 // 1. Their numbers lie above all that SELECT accepts.
 // 2. Each has its own pub/sub channels. The cluster knows such a channel by a full name, which
 //    begins with the number of the database.
+// 3. An application with 16 databases has an aligned block of numbers. Its database K has the
+//    number of its database 0, XOR K.
 // Threading: pure functions.
 #pragma once
 
@@ -16,6 +18,13 @@ inline constexpr uint16_t kFirstApplicationDatabase = 4096, kLastApplicationData
 
 constexpr bool is_application_database(uint64_t number) {
     return number >= kFirstApplicationDatabase && number <= kLastApplicationDatabase;
+}
+
+inline constexpr uint16_t kApplicationDatabases = 16;
+
+// Returns the lowest number of the block.
+constexpr uint16_t block_of(uint16_t database) {
+    return static_cast<uint16_t>(database - database % kApplicationDatabases);
 }
 
 // In these functions, `application` is the number of a database, or 0 for the shared channels. The

@@ -69,6 +69,11 @@ std::expected<void, int> check_sql(Invocation& call, bool is_new, const Caller& 
 std::expected<std::string, int> provide_sql(Invocation& call, bool exists,
                                             const std::string& host) {
     if (!exists && !wants_sql(call.arguments)) return "";
+    if (exists && call.arguments.flag("overlap")) {
+        call.caller.tell(
+            "keep the present DATABASE_URL, because a role of PostgreSQL has only one password. asterias sql password replaces it");
+        return "";
+    }
     const auto on_created = [&] { exists = note_sql(call, true).has_value(); };
     auto url = sql::run_for_application(exists ? sql::reset_password : sql::create,
                                         sql_options_of(call), call.caller, host, on_created);
@@ -100,8 +105,7 @@ void tell_about(const json::Value& reply) {
 
 // By default, the variables name the host by which this command has reached the node.
 int run_with_variables(Invocation& call) {
-    const std::string given_host = call.arguments.text("host");
-    if (given_host.empty()) call.arguments.values["host"] = call.address().host;
+    call.arguments.values["reached"] = call.address().host;
     const auto body = TRY_OR_EXIT(call.ask());
     const json::Value reply = json::parse_or_null(body);
     // The old secrets no longer work, so the new ones are printed before the wait for PostgreSQL.
@@ -113,7 +117,9 @@ int run_with_variables(Invocation& call) {
     for (size_t i = 0; i + 1 < items.size(); i += 2)
         add(items[i].text.str(), items[i + 1].text.str());
     std::fflush(stdout);
-    const auto url = provide_sql(call, reply.boolean("sql"), given_host);
+    const std::string given = call.arguments.text("host");
+    const auto url = provide_sql(call, reply.boolean("sql"),
+                                 given.empty() || given == "none" ? reply.string("host") : given);
     if (url && !url->empty()) add("DATABASE_URL", *url);
     if (!call.caller.json)
         tell_about(reply);
@@ -139,6 +145,7 @@ std::expected<application::Plan, int> ask_for_plan(Invocation& call) {
     const Arguments query{{{"op", "plan"},
                            {given.op(), given.text("name")},
                            {"adopt", given.text("adopt")},
+                           {"names", given.text("names")},
                            {"host", given.text("host")}}};
     const json::Value reply = json::parse_or_null(TRY(call.ask(query)));
     if (!reply.has("obstacles") && (given.flag("dry_run") || given.op() == "delete"))
@@ -161,6 +168,17 @@ int finish_dry_run(const Invocation& call, const application::Plan& plan,
     return kDone;
 }
 
+// A node of 0.3.0 would ignore --overlap, and cut the application off.
+std::expected<void, int> expect_known_options(Invocation& call) {
+    if (!call.arguments.flag("overlap")) return {};
+    const Arguments query{{{"name", call.arguments.text("name")}}};
+    const json::Value listed = json::parse_or_null(TRY(call.ask(query)));
+    for (const json::Value& row : listed.array("applications"))
+        if (row.has("passwords")) return {};
+    return std::unexpected(call.caller.fail(
+        kRefused, "nothing was changed: this node is too old for --overlap. Ask an upgraded node"));
+}
+
 int run_creation(Invocation& call) {
     auto plan = TRY_OR_EXIT(ask_for_plan(call));
     // With --json, only one of two refusals may print a document.
@@ -178,6 +196,7 @@ int run_creation(Invocation& call) {
 }
 
 int run_renewal(Invocation& call) {
+    TRY_OR_EXIT(expect_known_options(call));
     const auto checked = check_sql(call, false, call.caller);
     return checked ? run_with_variables(call) : checked.error();
 }
@@ -221,12 +240,18 @@ void print_changed(const json::Value& reply, const Arguments&) {
     std::printf("The application %s is changed.\n", reply.string("name").c_str());
 }
 
+void print_retired(const json::Value& reply, const Arguments&) {
+    std::printf("The application %s has only its newest secrets.\n", reply.string("name").c_str());
+}
+
 std::string what_is_deleted(const json::Value& row) {
     if (row.has("error")) return "all its data";
+    const std::string names = join_text(texts_in(row, "names"), " ");
     return count_text(row.number("keys"), "key") + ", " +
            count_text(row.number("queues"), "queue") + ", " +
            count_text(row.number("topics"), "topic") + " and " +
-           count_text(row.number("files"), "file");
+           count_text(row.number("files"), "file") +
+           (names.empty() ? "" : ", including all of " + names);
 }
 
 // Gives up only if one request after the other meets an obstacle, such as a lost majority.
@@ -311,11 +336,37 @@ Parameter quota_parameter() {
             .help = "Total size of its keys, messages, records and files, or 0 for no limit"};
 }
 
+Parameter host_parameter() {
+    return {
+        .name = "host",
+        .help =
+            "Host name for the variables, such as that of a load balancer, or none for the node that is asked; the application keeps it"};
+}
+
+Parameter names_parameter() {
+    return {
+        .name = "names",
+        .help =
+            "All further names that it owns, or none. Example: 'bucket:media, vhost:/, topic:orders*, mqtt:shop/#, etcd:/shop/*, lock:shop/*, service:shop/*'"};
+}
+
 std::vector<Parameter> with_variable_parameters(std::vector<Parameter> all) {
     all.insert(all.end(),
-               {{.name = "host",
-                 .help = "Host name for the variables, such as that of a load balancer; by "
-                         "default, the node that is asked"},
+               {host_parameter(),
+                {.name = "reached",
+                 .help = "Host name for the variables if the application has none",
+                 .http_only = true},
+                {.name = "secret",
+                 .help = "Password; by default, a random one",
+                 .secret = true,
+                 .http_only = true},
+                {.name = "key_id",
+                 .help = "ID of the access key; by default, a random one",
+                 .http_only = true},
+                {.name = "key_secret",
+                 .help = "Secret of that access key",
+                 .secret = true,
+                 .http_only = true},
                 {.name = "sql",
                  .type = Type::Flag,
                  .help = "Also create a PostgreSQL server with a database of the same name",
@@ -332,6 +383,23 @@ Parameter adopt_parameter() {
             .help =
                 "Take over the virtual host, bucket, topics, keys and grants "
                 "of this name, if they exist"};
+}
+
+std::vector<Parameter> with_settings(std::vector<Parameter> all) {
+    all.insert(
+        all.begin(),
+        {application_name(),
+         quota_parameter(),
+         names_parameter(),
+         adopt_parameter(),
+         {.name = "script_timeout",
+          .type = Type::Time,
+          .help = "Time for each of its scripts, or 0 for a tenth of the setting script-timeout"},
+         {.name = "paused",
+          .type = Type::Switch,
+          .help = "End its connections, and refuse its logins",
+          .off_help = "Let it log in"}});
+    return all;
 }
 
 Parameter dry_run_flag() {
@@ -361,55 +429,76 @@ AdminCommand app_command() {
         .type = Type::Switch,
         .help = "Let the PostgreSQL database of the same name belong to the application",
         .off_help = "Keep that database when the application is deleted"};
-    return {.name = "app",
-            .help = "Give each application its own login, data and quota",
-            .patience = seconds(120),
-            .operations = {
-                {.name = "create",
-                 .help = "Create an application, and print its environment variables",
-                 .footer = "It gets a user, a Redis database, a virtual host, a bucket and a "
-                           "prefix for topics.\n"
-                           "Example: asterias app create shop --quota 10GiB",
-                 .changes = true,
-                 .parameters = with_variable_parameters(
-                     {application_name(), quota_parameter(), adopt_parameter(), dry_run_flag()}),
-                 .handler = application::create,
-                 .run = run_creation},
-                {.name = "list",
-                 .help = "List the applications with what each one uses",
-                 .footer = "Example: asterias app list",
-                 .parameters = {application_name(false), after},
-                 .handler = application::list,
-                 .print = print_applications},
-                {.name = "plan",
-                 .help = "List the obstacles to the creation or the deletion of an application",
-                 .http_only = true,
-                 .parameters = {{.name = "create", .help = "Name of the application to create"},
-                                {.name = "delete", .help = "Name of the application to delete"},
-                                adopt_parameter()},
-                 .handler = application::plan},
-                {.name = "set",
-                 .help = "Change the quota of an application",
-                 .footer = "Example: asterias app set shop --quota 50GiB",
-                 .changes = true,
-                 .parameters = {application_name(), quota_parameter(), owns_sql},
-                 .handler = application::change,
-                 .print = print_changed},
-                {.name = "password",
-                 .help = "Replace all secrets of an application, and print its variables again",
-                 .footer = "Example: asterias app password shop",
-                 .changes = true,
-                 .parameters = with_variable_parameters({application_name()}),
-                 .handler = application::renew_secrets,
-                 .run = run_renewal},
-                {.name = "delete",
-                 .help = "Delete an application with all its data",
-                 .footer = "If the command is interrupted, repeat it.\n"
-                           "Example: asterias app delete shop --yes",
-                 .changes = true,
-                 .parameters = deletion_parameters(),
-                 .handler = application::erase,
-                 .run = run_deletion}}};
+    const Parameter upgrade{
+        .name = "upgrade",
+        .type = Type::Flag,
+        .help = "Give an application of 0.3.0 its own functions, clients and 16 databases"};
+    const Parameter overlap{.name = "overlap",
+                            .type = Type::Flag,
+                            .help = "Let the old secrets work until asterias app retire"};
+    return {
+        .name = "app",
+        .help = "Give each application its own login, data and quota",
+        .patience = seconds(120),
+        .operations = {
+            {.name = "create",
+             .help = "Create an application, and print its environment variables",
+             .footer = "It gets a user, 16 Redis databases, a virtual host, a bucket and a "
+                       "prefix for topics.\n"
+                       "Example: asterias app create shop --quota 10GiB",
+             .changes = true,
+             .parameters = with_variable_parameters(with_settings({dry_run_flag()})),
+             .handler = application::create,
+             .run = run_creation},
+            {.name = "list",
+             .help = "List the applications with what each one uses",
+             .footer = "Example: asterias app list",
+             .parameters = {application_name(false), after},
+             .handler = application::list,
+             .print = print_applications},
+            {.name = "plan",
+             .help = "List the obstacles to the creation or the deletion of an application",
+             .http_only = true,
+             .parameters = {{.name = "create", .help = "Name of the application to create"},
+                            {.name = "delete", .help = "Name of the application to delete"},
+                            names_parameter(),
+                            adopt_parameter()},
+             .handler = application::plan},
+            {.name = "set",
+             .help = "Change the settings of an application",
+             .footer = "Example: asterias app set shop --quota 50GiB",
+             .changes = true,
+             .parameters = with_settings({host_parameter(), owns_sql, upgrade}),
+             .handler = application::change,
+             .print = print_changed},
+            {.name = "password",
+             .help = "Replace all secrets of an application, and print its variables again",
+             .footer = "Example: asterias app password shop",
+             .changes = true,
+             .parameters = with_variable_parameters({application_name(), overlap}),
+             .handler = application::renew_secrets,
+             .run = run_renewal},
+            {.name = "retire",
+             .help = "End the old secrets after app password --overlap",
+             .footer = "Example: asterias app retire shop",
+             .changes = true,
+             .parameters = {application_name()},
+             .handler = application::retire_secrets,
+             .print = print_retired},
+            {.name = "clear",
+             .help = "Delete the keys, queues and topics of a paused application, for its restore",
+             .changes = true,
+             .http_only = true,
+             .parameters = {application_name()},
+             .handler = application::clear},
+            {.name = "delete",
+             .help = "Delete an application with all its data",
+             .footer = "If the command is interrupted, repeat it.\n"
+                       "Example: asterias app delete shop --yes",
+             .changes = true,
+             .parameters = deletion_parameters(),
+             .handler = application::erase,
+             .run = run_deletion}}};
 }
 
 }  // namespace asterias::app

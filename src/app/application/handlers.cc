@@ -10,20 +10,24 @@
 #include "app/config/settings.h"
 #include "base/result.h"
 #include "base/text.h"
+#include "base/units/units.h"
 #include "core/users/application.h"
 #include "core/users/owners/grants.h"
+#include "core/users/rules.h"
 #include "edge/application/holdings.h"
 #include "edge/shared/guard.h"
 #include "edge/shared/users/sight.h"
 #include "facet/file/limits.def"
-#include "facet/queue/api.h"
+#include "facet/rights/check.h"
 #include "port/co_try.h"
 #include "port/net.h"
 #include "port/sync.h"
+#include "proto/http/url.h"
 #include "runtime/epoll/password.h"
 #include "service/cluster/access.h"
 #include "wire/admin/nodes.h"
 #include "wire/json/writer.h"
+#include "wire/text.h"
 
 // The environment variables with which an application reaches a node.
 // Threading: pure functions.
@@ -34,13 +38,10 @@ struct Settings;
 
 namespace asterias::app::application {
 
-// No member has a character that a URL would have to escape.
 struct Secrets {
     std::string password, key_id, key_secret;
 };
 
-// Errors: InvalidArgument.
-Result<void> check_host(const std::string& host);
 // Returns the fields `variables`, and `closed_ports` with the settings whose ports have none.
 json::Object variables_of(const std::string& name, const Secrets& secrets,
                           const config::Settings& settings, const std::string& host,
@@ -50,17 +51,32 @@ namespace {
 
 using edge_application::AdminRunner, edge_application::Owner, edge_application::Words;
 
-// An application would own these things, and asterias app delete would delete them.
-port::Task<Result<Words>> things_of(AdminRunner& admin_runner, Owner owner) {
-    const auto found = CO_TRY(co_await edge_application::measure(admin_runner, owner));
+// Returns the things that an application would own in addition to those of `before`, and that
+// asterias app delete would delete.
+port::Task<Result<Words>> things_of(AdminRunner& admin_runner, Owner owner, Owner before) {
+    constexpr const char* kNouns[] = {"the bucket ",           "the virtual host ", "the topics ",
+                                      "retained messages of ", "the etcd keys ",    "the locks ",
+                                      "the services "};
     Words things;
-    const auto host = co_await admin_runner.run(api::VhostGetMeta{owner.name});
-    if (!host && host.error().code != Errc::NotFound) co_return std::unexpected(host.error());
-    if (found.keys > 0) things.push_back("keys in the database " + std::to_string(owner.database));
-    if (host) things.push_back("the virtual host " + owner.name);
-    if (found.has_bucket) things.push_back("the bucket " + owner.name);
-    if (found.topics > 0)
-        things.push_back("the topics " + users::topic_prefix_of(owner.name) + "*");
+    const users::Application& own = owner.application;
+    const bool is_new = before.name.empty();
+    const int end = own.is_whole && !before.application.is_whole ? kApplicationDatabases : 1;
+    for (int number = is_new ? 0 : 1; number < end; ++number) {
+        const users::Application one{static_cast<uint16_t>(own.database ^ number)};
+        const AdminRunner::Size size = CO_TRY(co_await admin_runner.size_of(one));
+        if (size.keys > 0) things.push_back("keys in the database " + std::to_string(one.database));
+    }
+    for (const auto claims = owner.claims(); const users::Claim& claim : claims) {
+        const auto covers = [&claim](const users::Claim& had) {
+            return had.kind == claim.kind && had.has(claim.name) &&
+                   had.is_prefix >= claim.is_prefix;
+        };
+        if (!is_new && std::ranges::any_of(before.claims(), covers)) continue;
+        const bool is_used = CO_TRY(co_await edge_application::is_in_use(admin_runner, claim));
+        if (is_used)
+            things.push_back(kNouns[std::to_underlying(claim.kind)] + claim.name +
+                             (claim.is_prefix ? "*" : ""));
+    }
     co_return things;
 }
 
@@ -72,12 +88,9 @@ std::string first_of(const Words& all) {
 using edge_application::AdminRunner, edge_application::Holdings, edge_application::Owner;
 using Kind = users::Edit::Kind;
 
-constexpr size_t kPasswordDigits = 40;
 constexpr Duration kTimeOfRequest = seconds(5);
 
-Owner owner_of(const edge::Account& account) {
-    return {account.name, account.user.application.database};
-}
+Owner owner_of(const edge::Account& account) { return {account.name, account.user.application}; }
 
 Result<AdminRunner> admin_runner_of(const AdminTarget& target) {
     edge::Gateway* gateway = target.gateway();
@@ -123,44 +136,156 @@ port::Task<Result<void>> store(const AdminTarget& target, users::Edit edit) {
     return store(target, std::move(edits));
 }
 
+// Until then, an application has only what the earlier version can read.
+bool is_finalized(const AdminTarget& target) {
+    return target.access.catalogue()->level >= kv::Level::Histories;
+}
+
+// Returns the rules for the given settings. The word `none` takes a setting back.
+Result<Words> rules_of(const AdminTarget& target, const Arguments& arguments) {
+    const auto given = [&](const char* name) {
+        return arguments.text(name) == "none" ? "" : arguments.text(name);
+    };
+    Words rules;
+    TRY(users::check_host(given("host")));
+    if (arguments.has("host") && (is_finalized(target) || arguments.op() == "set"))
+        rules.push_back("host=" + given("host"));
+    if (arguments.op() == "password") return rules;
+    if (arguments.has("quota"))
+        rules.push_back("bytes-max=" + std::to_string(TRY(arguments.number("quota"))));
+    if (arguments.has("paused")) rules.emplace_back(arguments.flag("paused") ? "off" : "on");
+    if (arguments.has("script_timeout")) {
+        const auto ms = units::millis_of(arguments.text("script_timeout"));
+        if (!ms || *ms > 3'600'000)
+            return fail(
+                Errc::InvalidArgument,
+                "--script-timeout takes a time up to 1h, such as 10s, or 0 for the default");
+        rules.push_back("script-ms=" + std::to_string(*ms));
+    }
+    if (arguments.has("names")) rules.emplace_back("resetowns");
+    for (const std::string& text : wire::split_words(given("names"), ",; \t\r\n")) {
+        if (const auto claim = users::parse_claim(text); !claim)
+            return fail(Errc::InvalidArgument, "an application cannot own '" +
+                                                   without_controls(text) + "'. " +
+                                                   std::string(claim.error()));
+        rules.push_back("owns=" + text);
+    }
+    return rules;
+}
+
+void add_rules(users::Edit& edit, const Words& rules) {
+    edit.rules.insert(edit.rules.end(), rules.begin(), rules.end());
+}
+
+Result<users::Edit> creation_of(const AdminTarget& target, const Arguments& arguments,
+                                uint16_t database) {
+    const std::string name = arguments.text("name");
+    users::Edit edit{Kind::AddUser, name, users::rules_for_application(name, database)};
+    if (is_finalized(target)) add_rules(edit, users::rules_for_whole_redis(true));
+    add_rules(edit, TRY(rules_of(target, arguments)));
+    return edit;
+}
+
+// Returns the application as the edit would leave it. Requires: the rules have no password.
+Result<Owner> owner_after(users::Table table, const users::Edit& edit) {
+    users::User& user = table.users[edit.name];
+    user = TRY(users::with_rules(user, edit.rules, rights::vocabulary()));
+    TRY(users::check_applications(table));
+    return Owner{edit.name, user.application};
+}
+
+port::Task<Result<void>> provide_for(const AdminTarget& target, Owner owner, std::string way_out) {
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
+    const auto provided = co_await edge_application::provide(admin_runner, std::move(owner));
+    if (provided) co_return provided;
+    co_return fail(
+        Errc::Conflict,
+        "the application exists, but its virtual host or its bucket could not be created: " +
+            provided.error().context + ". When that is fixed, " + way_out);
+}
+
+// Returns whether a chosen password can log in without a name. It must then lead to only one user.
+port::Task<Result<bool>> check_given_password(const AdminTarget& target, std::string name,
+                                              std::string password) {
+    const edge::DirectoryPtr known = target.guard.directory();
+    Words others;
+    size_t given = 0;
+    for (const auto& [database, account] : known->applications()) {
+        if (account->name == name) continue;
+        const bool has_given = account->user.application.has_given_password;
+        given += has_given;
+        if (has_given || account->name == users::name_in_password(password))
+            others.push_back(account->name);
+    }
+    if (!known->find(users::kDefault)->user.passwords.empty()) others.emplace_back(users::kDefault);
+    for (const std::string& other : others) {
+        port::OneShot<edge::Guard::Verdict> checked(target.access.shard());
+        target.guard.check(target.access.shard(), "(app)", other, password,
+                           [&checked](auto verdict) { checked.set(verdict); });
+        const edge::Guard::Verdict verdict = co_await checked;
+        if (verdict == edge::Guard::Verdict::Busy)
+            co_return fail(Errc::Unavailable, "too many passwords are being checked; try again");
+        if (verdict == edge::Guard::Verdict::Right)
+            co_return fail(
+                Errc::Conflict,
+                other +
+                    " has the same password, so a Redis client that sends no name could reach the wrong keys. Choose another password");
+    }
+    co_return is_finalized(target) && given < users::kGivenPasswordsMax;
+}
+
+Result<users::Token> access_key_of(const AdminTarget& target, const Arguments& arguments) {
+    const int64_t second = target.access.wall().millis() / 1000;
+    if (!arguments.has("key_id") && !arguments.has("key_secret")) return new_access_key(second);
+    TRY(users::check_given_key(arguments.text("key_id"), arguments.text("key_secret")));
+    return users::Token{users::stored_key_id(arguments.text("key_id")),
+                        arguments.text("key_secret"), second};
+}
+
 // Stores the user with a new password and a new access key, and returns its variables.
 AdminReply store_with_secrets(const AdminTarget& target, const Arguments& arguments,
                               users::Edit edit) {
     const config::Settings& settings = target.settings.settings;
-    const std::string name = edit.name;
-    std::string host = arguments.text("host");
-    if (host.empty()) host = config::reachable_host(settings);
-    CO_TRY(check_host(host));
-    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
-    const users::Token key = new_access_key(target.access.wall().millis() / 1000);
-    const Secrets secrets{runtime::random_digits(kPasswordDigits), key.id, key.digest};
-    edit.rules.insert(edit.rules.end(), {"resetpass", "resettokens", ">" + secrets.password});
+    const Owner owner = CO_TRY(owner_after(target.guard.directory()->table(), edit));
+    const std::string& name = owner.name;
+    std::string host;
+    for (const std::string& choice : {arguments.text("host"), owner.application.host,
+                                      arguments.text("reached"), config::reachable_host(settings)})
+        if (host.empty() && choice != "none") host = choice;
+    CO_TRY(users::check_host(host));
+    const users::Token key = CO_TRY(access_key_of(target, arguments));
+    Secrets secrets{arguments.text("secret"), std::string(shown_id(key)), key.digest};
+    if (!arguments.flag("overlap"))
+        add_rules(edit, {"resetpass", "resettokens", "given-password=no"});
+    bool is_nameless = true;
+    if (secrets.password.empty()) {
+        secrets.password = name + "-" + runtime::random_digits(users::kPasswordDigits);
+    } else {
+        is_nameless = CO_TRY(co_await check_given_password(target, name, secrets.password));
+        if (is_nameless) edit.rules.emplace_back("given-password=yes");
+    }
+    edit.rules.push_back(">" + secrets.password);
     std::vector<users::Edit> edits;
     edits.push_back(std::move(edit));
     edits.push_back({.kind = Kind::AddToken, .name = name, .token = key});
     CO_TRY(co_await store(target, std::move(edits)));
-    Owner owner{name};
-    const auto provided = co_await edge_application::provide(admin_runner, std::move(owner));
-    if (!provided)
-        co_return fail(
-            Errc::Conflict,
-            "the application exists, but its virtual host or its bucket could not be created: " +
-                provided.error().context + ". When that is fixed, run asterias app password " +
-                name);
+    CO_TRY(co_await provide_for(target, owner, "run asterias app password " + name));
     co_return json::Object()
         .add("name", name)
+        .add("host", owner.application.host)
+        .add("needs_name", !is_nameless)
         .add("open", target.guard.directory()->admits_guests())
         .merge(variables_of(name, secrets, settings, host, target.clients_need_tls()));
 }
 
 Words grants_of(users::Table table, const Owner& owner) {
-    return users::revoke_grants(table, owner.name, owner.database);
+    return users::revoke_grants(table, owner.name, owner.application);
 }
 
 port::Task<Result<Plan>> plan_creation(AdminRunner& admin_runner, const users::Table& table,
                                        Owner owner, bool adopts) {
     Plan plan{.grants = grants_of(table, owner)};
-    const auto others = CO_TRY(co_await edge_application::other_buckets(admin_runner, owner.name));
+    const auto others = CO_TRY(co_await edge_application::other_buckets(admin_runner, owner));
     if (others.count >= file::kBucketsMax)
         plan.obstacles.emplace_back(
             "the cluster has no room for another bucket; delete one (file-buckets-max)");
@@ -169,7 +294,7 @@ port::Task<Result<Plan>> plan_creation(AdminRunner& admin_runner, const users::T
     // versions allowed both names, so such applications stay valid, and may be adopted again.
     if (owner.name == "sql-import" || owner.name == "consul")
         plan.obstacles.push_back("the name " + owner.name + " is reserved; choose another");
-    const Words things = CO_TRY(co_await things_of(admin_runner, owner));
+    const Words things = CO_TRY(co_await things_of(admin_runner, owner, {}));
     if (!things.empty())
         plan.obstacles.push_back(
             "the cluster already has " + first_of(things) +
@@ -188,7 +313,6 @@ port::Task<Result<Plan>> plan_creation(AdminRunner& admin_runner, const users::T
 port::Task<Result<Plan>> check_creation(const AdminTarget& target, const Arguments& arguments) {
     const std::string name = CO_TRY(arguments.required("name"));
     CO_TRY(users::check_application_name(name));
-    if (arguments.has("host")) CO_TRY(check_host(arguments.text("host")));
     CO_TRY(expect_author(target));
     const edge::DirectoryPtr known = target.guard.directory();
     const edge::AccountPtr other = known->find(name);
@@ -199,7 +323,8 @@ port::Task<Result<Plan>> check_creation(const AdminTarget& target, const Argumen
     const auto database = users::free_database(known->table(), name);
     if (!database) co_return fail(Errc::Conflict, database.error().context);
     AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
-    const Owner owner{name, *database};
+    const users::Edit edit = CO_TRY(creation_of(target, arguments, *database));
+    const Owner owner = CO_TRY(owner_after(known->table(), edit));
     const bool adopts = arguments.flag("adopt");
     Plan found = CO_TRY(co_await plan_creation(admin_runner, known->table(), owner, adopts));
     if (other)
@@ -211,9 +336,13 @@ port::Task<Result<Plan>> check_creation(const AdminTarget& target, const Argumen
 port::Task<Result<Plan>> plan_deletion(AdminRunner& admin_runner, const users::Table& table,
                                        Owner owner, WallTime now) {
     Plan plan{.grants = grants_of(table, owner)};
-    const auto locked = co_await edge_application::locked_files(admin_runner, owner.name, now);
+    Result<Words> locked;
+    for (const auto claims = owner.claims(); const users::Claim& claim : claims) {
+        if (claim.kind != users::Claim::Kind::Bucket || !locked) continue;
+        locked = co_await edge_application::locked_files(admin_runner, claim.name, now);
+        if (locked) plan.obstacles.insert(plan.obstacles.end(), locked->begin(), locked->end());
+    }
     const auto found = co_await edge_application::measure(admin_runner, owner);
-    if (locked) plan.obstacles = *locked;
     if (!locked || (!found && found.error().code == Errc::Unavailable))
         plan.obstacles.push_back("some of its data cannot be reached now: " +
                                  (locked ? found.error() : locked.error()).context +
@@ -255,7 +384,9 @@ json::Object figures_of(const Holdings& found, uint64_t quota) {
         .add("topics", found.topics)
         .add("topic_bytes", found.topic_bytes)
         .add("files", found.files)
-        .add("file_bytes", found.file_bytes);
+        .add("file_bytes", found.file_bytes)
+        .add("others", found.others)
+        .add("other_bytes", found.other_bytes);
 }
 
 port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr account) {
@@ -268,6 +399,11 @@ port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr acco
         .add("database", own.database)
         .add("quota", own.bytes_max)
         .add("sql", own.has_sql)
+        .add("host", own.host)
+        .add("names", json::Array::of(own.names))
+        .add("databases", own.is_whole ? kApplicationDatabases : uint16_t{1})
+        .add("script_timeout_ms", own.script_ms)
+        .add("passwords", account->user.passwords.size())
         .add("connections", account->usage->connections.load());
     found ? row.merge(figures_of(*found, own.bytes_max)) : row.add("error", found.error().context);
     co_return row;
@@ -275,21 +411,13 @@ port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr acco
 
 }  // namespace
 
-Result<void> check_host(const std::string& host) {
-    constexpr std::string_view kCharacters =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:";
-    const bool has_port = host.contains(':') && host.find(':') == host.rfind(':');
-    if (!has_port && host.find_first_not_of(kCharacters) == host.npos) return {};
-    return fail(Errc::InvalidArgument,
-                "--host takes a host name or an address, without a port and without brackets");
-}
-
 json::Object variables_of(const std::string& name, const Secrets& secrets,
                           const config::Settings& settings, const std::string& host,
                           bool needs_tls) {
     const auto at = [&host](uint16_t number) { return port::Address{host, number}.describe(); };
     const std::string scheme_end = needs_tls ? "s://" : "://";
-    const std::string login = scheme_end + name + ":" + secrets.password + "@";
+    const std::string login =
+        scheme_end + name + ":" + http::percent_encoded(secrets.password) + "@";
     json::Object all;
     json::Array closed;
     all.add("REDIS_URL", "redis" + login + at(settings.resp_port) + "/0");
@@ -361,37 +489,76 @@ AdminReply plan(const AdminTarget& target, const Arguments& arguments) {
 }
 
 AdminReply create(const AdminTarget& target, const Arguments& arguments) {
-    const uint64_t quota = CO_TRY(arguments.number("quota"));
     const Plan found = CO_TRY(co_await check_creation(target, arguments));
     if (is_dry_run(arguments)) co_return reply_of(found, arguments);
     if (!found.obstacles.empty()) co_return fail(Errc::Conflict, refusal_of(found.obstacles));
     const std::string name = arguments.text("name");
     const uint16_t database = CO_TRY(users::free_database(target.guard.directory()->table(), name));
-    users::Edit edit{Kind::AddUser, name, users::rules_for_application(name, database)};
-    edit.rules.push_back("bytes-max=" + std::to_string(quota));
+    users::Edit edit = CO_TRY(creation_of(target, arguments, database));
     co_return co_await store_with_secrets(target, arguments, std::move(edit));
 }
 
 AdminReply renew_secrets(const AdminTarget& target, const Arguments& arguments) {
     CO_TRY(expect_author(target));
     const edge::AccountPtr account = CO_TRY(find_application(target, arguments));
-    users::Edit edit{Kind::EditUser, account->name};
+    users::Edit edit{Kind::EditUser, account->name, CO_TRY(rules_of(target, arguments))};
     json::Object reply = CO_TRY(co_await store_with_secrets(target, arguments, std::move(edit)));
     reply.add("sql", account->user.application.has_sql);
     co_return reply;
 }
 
+// The newest password and the newest access key are the last ones of their lists.
+AdminReply retire_secrets(const AdminTarget& target, const Arguments& arguments) {
+    CO_TRY(expect_author(target));
+    const edge::AccountPtr account = CO_TRY(find_application(target, arguments));
+    const users::User& user = account->user;
+    std::vector<users::Edit> edits;
+    for (size_t i = 0; i + 1 < user.passwords.size(); ++i)
+        edits.push_back({Kind::EditUser, account->name, {"!" + user.passwords[i]}});
+    for (auto token = user.tokens.begin(); token != user.tokens.end(); ++token)
+        if (std::any_of(token + 1, user.tokens.end(), std::mem_fn(&users::Token::is_access_key)))
+            edits.push_back(
+                {Kind::RevokeToken, account->name, {}, {std::string(shown_id(*token)), ""}});
+    const size_t retired = edits.size();
+    CO_TRY(co_await store(target, std::move(edits)));
+    co_return json::Object().add("name", account->name).add("retired", retired);
+}
+
 AdminReply change(const AdminTarget& target, const Arguments& arguments) {
     CO_TRY(expect_author(target));
     const edge::AccountPtr account = CO_TRY(find_application(target, arguments));
-    const uint64_t quota = CO_TRY(arguments.number("quota"));
-    users::Edit edit{Kind::EditUser, account->name};
-    if (arguments.has("quota")) edit.rules.push_back("bytes-max=" + std::to_string(quota));
+    users::Edit edit{Kind::EditUser, account->name, CO_TRY(rules_of(target, arguments))};
     if (arguments.has("sql")) edit.rules.emplace_back(arguments.flag("sql") ? "sql=yes" : "sql=no");
+    if (arguments.flag("upgrade"))
+        add_rules(edit, users::rules_for_whole_redis(
+                            account->rights.runs(std::to_underlying(resp::CommandId::Eval))));
     if (edit.rules.empty())
-        co_return fail(Errc::InvalidArgument, "give --quota, --sql or --no-sql");
+        co_return fail(Errc::InvalidArgument, "give a setting, such as --quota, --host or --names");
+    const Owner before = owner_of(*account);
+    const Owner owner = CO_TRY(owner_after(target.guard.directory()->table(), edit));
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
+    const Words things = CO_TRY(co_await things_of(admin_runner, owner, before));
+    if (!things.empty() && !arguments.flag("adopt"))
+        co_return fail(Errc::Conflict, "the cluster already has " + first_of(things) +
+                                           "; add --adopt to give them to the application");
     CO_TRY(co_await store(target, std::move(edit)));
+    if (arguments.has("names")) CO_TRY(co_await provide_for(target, owner, "repeat this command"));
     co_return json::Object().add("name", account->name);
+}
+
+AdminReply clear(const AdminTarget& target, const Arguments& arguments) {
+    CO_TRY(expect_author(target));
+    const edge::AccountPtr account = CO_TRY(find_application(target, arguments));
+    if (account->user.enabled)
+        co_return fail(Errc::Conflict, "the application is running, so its data stays");
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
+    admin_runner.deadline = target.access.now() + kTimeOfRequest;
+    const Owner owner = owner_of(*account);
+    auto cleared = co_await edge_application::clear_for_restore(admin_runner, owner);
+    if (cleared) cleared = co_await edge_application::provide(admin_runner, owner);
+    if (!cleared && cleared.error().code != Errc::Timeout)
+        co_return std::unexpected(cleared.error());
+    co_return json::Object().add("name", owner.name).add("done", cleared.has_value());
 }
 
 // The user is turned off first, and removed last, so that an interrupted deletion can continue.

@@ -23,8 +23,10 @@ AdminReply list(const AdminTarget& target, const Arguments& arguments);
 AdminReply plan(const AdminTarget& target, const Arguments& arguments);
 AdminReply create(const AdminTarget& target, const Arguments& arguments);
 AdminReply renew_secrets(const AdminTarget& target, const Arguments& arguments);
+AdminReply retire_secrets(const AdminTarget& target, const Arguments& arguments);
 AdminReply change(const AdminTarget& target, const Arguments& arguments);
-// Works for a few seconds. The field `done` is false if the request has to be sent again.
+// These work for a few seconds. The field `done` is false if the request has to be sent again.
+AdminReply clear(const AdminTarget& target, const Arguments& arguments);
 AdminReply erase(const AdminTarget& target, const Arguments& arguments);
 
 }  // namespace asterias::app::application

@@ -39,7 +39,7 @@ Result<> check_exclusions(const RestoreOptions& options) {
     if (options.paused && options.names_one_thing())
         return fail(
             Errc::InvalidArgument,
-            "--paused stops a whole cluster, so it excludes --file, --bucket, --queue and --topic");
+            "--paused stops a whole cluster, so it excludes --app, --file, --bucket, --queue and --topic");
     if (options.release && (options.names_one_thing() ||
                             !(options.target + options.keyspace + options.id + options.to).empty()))
         return fail(
@@ -50,6 +50,7 @@ Result<> check_exclusions(const RestoreOptions& options) {
     return at_most_one(
         {{options.cancel ? "--cancel" : "--keyspace", options.cancel || !options.keyspace.empty()},
          {"--only-users", options.only_users},
+         {"--app", !options.app.empty()},
          {"--file", !options.file.empty()},
          {"--bucket", !options.bucket.empty()},
          {"--queue", !options.queue.empty()},
@@ -65,10 +66,11 @@ Result<int> run_restore(const RestoreOptions& options, const Caller& caller) {
     TRY(check_exclusions(options));
     use_temp_dir(options);
     if (options.release) return release_restore(options, caller);
+    if (!options.app.empty()) return restore_application(options, caller);
     if (options.names_one_thing()) return restore_one_thing(options, caller);
     if (!options.as.empty() && options.keyspace.empty())
         return fail(Errc::InvalidArgument,
-                    "--as needs --keyspace, --file, --bucket, --queue or --topic");
+                    "--as needs --app, --keyspace, --file, --bucket, --queue or --topic");
     return options.cancel ? cancel_restore(options, caller) : restore_backup(options, caller);
 }
 
@@ -96,6 +98,9 @@ void add_one_thing_options(cli::Command& command, RestoreOptions& options) {
     const auto add = [&command](const char* flag, std::string& name, const char* help) {
         command.option(flag, name, help).not_empty();
     };
+    add("--app", options.app, "Take this application back, or with --as make a paused copy of it");
+    command.option("--yes", options.is_confirmed, "Confirm that --app replaces the present data")
+        .needs("--app");
     add("--file", options.file, "Restore only the file BUCKET/KEY, or the folder BUCKET/PREFIX/");
     add("--bucket", options.bucket, "Restore only the files of this bucket");
     add("--queue", options.queue, "Restore only this queue");
@@ -134,15 +139,16 @@ void declare_restore(cli::Command& command) {
     command.option(
         "--cancel", options.cancel,
         "Delete what unfinished restores have written; their keyspaces are then empty and usable");
-    command.option("--partial", options.partial,
-                   "Restore files or topics although the backup lacks some of their keyspaces");
+    command.option(
+        "--partial", options.partial,
+        "Restore files or topics although the backup lacks some of their keyspaces, or an application although a part of it cannot be restored");
     command.option("--without-users", options.without_users,
                    "Keep the users and the certificate authority of the cluster as they are");
     command.option("--only-users", options.only_users,
                    "Restore only the users and the certificate authority, and no data");
     add_cluster_options(command, options);
     command.footer =
-        "No key is overwritten. A keyspace answers LOADING until it is complete. After an\n"
+        "Only --app overwrites data. A keyspace answers LOADING until it is complete. After an\n"
         "interruption, run the same command again to continue.\n"
         "Exit code 4: the backup is damaged, or lacks what you asked for.\n"
         "Exit code 5: a keyspace, a queue or a topic is not empty, or the file exists.\n"

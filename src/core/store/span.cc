@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/databases.h"
 #include "base/mutant.h"
 #include "core/store/command.h"
 #include "core/store/run.h"
@@ -119,10 +120,22 @@ Reply nothing_there(Op op) {
     return SpanRead(command, 0, 0).finish(true);
 }
 
+int64_t widest_flush(uint16_t database, bool has_block) {
+    return has_block ? kFlushBlock : !is_application_database(database);
+}
+
+std::vector<std::optional<uint16_t>> flushed_databases(uint16_t database, int64_t number) {
+    if (number != kFlushBlock) return {number ? std::nullopt : std::optional(database)};
+    std::vector<std::optional<uint16_t>> block(kApplicationDatabases);
+    for (uint16_t next = block_of(database); auto& one : block)
+        one = next++;
+    return block;
+}
+
 Reply flush(Run& run) {
-    const auto database = run.c.number ? std::nullopt : std::optional(run.c.database);
-    for (const Bytes& prefix : flushed_prefixes(run.keyspace(), database))
-        run.remove_range(prefix, after_prefix(prefix));
+    for (const auto database : flushed_databases(run.c.database, run.c.number))
+        for (const Bytes& prefix : flushed_prefixes(run.keyspace(), database))
+            run.remove_range(prefix, after_prefix(prefix));
     return Reply::ok();
 }
 

@@ -79,6 +79,12 @@ private:
 Reply nothing_there(Op op);
 
 class Run;
+// The `number` of an Op::Flush is 0 for its database, 1 for all databases, and this for its block.
+inline constexpr int64_t kFlushBlock = 2;
+// Returns the `number` of a FLUSHALL.
+int64_t widest_flush(uint16_t database, bool has_block);
+// Returns the databases that an Op::Flush empties. An empty item stands for all of them.
+std::vector<std::optional<uint16_t>> flushed_databases(uint16_t database, int64_t number);
 // Evaluates Op::Flush.
 Reply flush(Run& run);
 

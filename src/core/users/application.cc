@@ -6,13 +6,14 @@
 #include "base/databases.h"
 #include "base/hash.h"
 #include "base/text.h"
+#include "core/users/owners/claims.h"
 #include "core/users/rabbitmq.h"
 #include "core/users/rules.h"
 
 namespace asterias::users {
 namespace {
 
-// All users share the functions, and SCRIPT KILL ends the scripts of every user.
+// Without the rule databases=16, an application shares the scripts and functions of all users.
 constexpr std::string_view kApplicationCommands =
     "+@string +@hash +@list +@set +@sortedset +@stream +@bitmap +@geo +@hyperloglog +@json "
     "+@keyspace +@pubsub +@transaction +@connection +@scripting -@admin -function -fcall -fcall_ro "
@@ -32,31 +33,72 @@ std::string_view set_database(Application& application, std::string_view digits)
     return {};
 }
 
-}  // namespace
+bool is_in_whole_block(uint16_t database) {
+    return is_application_database(block_of(database) + kApplicationDatabases - 1);
+}
 
-std::optional<std::string_view> apply_application_rule(User& user, std::string_view rule) {
-    Application& application = user.application;
-    if (take_prefix(rule, "database=")) return set_database(application, rule);
-    const bool is_about_sql = rule == "sql=yes" || rule == "sql=no";
-    if (!is_about_sql && !take_prefix(rule, "bytes-max=")) return std::nullopt;
-    if (application.database == 0)
-        return "Only an application has this rule; asterias app create makes one";
-    if (is_about_sql) {
-        application.has_sql = rule == "sql=yes";
-        return "";
+std::string_view add_claim(Application& application, std::string_view text) {
+    const auto claim = parse_claim(text);
+    if (!claim) return claim.error();
+    if (!std::ranges::count(application.names, describe(*claim)))
+        application.names.push_back(describe(*claim));
+    return {};
+}
+
+std::optional<std::string_view> set_member(Application& application, std::string_view rule) {
+    if (take_prefix(rule, "owns=")) return add_claim(application, rule);
+    if (rule == "resetowns") {
+        application.names.clear();
+    } else if (rule == "databases=16") {
+        application.is_whole = true;
+    } else if (rule == "sql=yes" || rule == "sql=no") {
+        application.has_sql = rule.ends_with("yes");
+    } else if (rule == "given-password=yes" || rule == "given-password=no") {
+        application.has_given_password = rule.ends_with("yes");
+    } else if (take_prefix(rule, "host=")) {
+        if (!check_host(rule)) return "The host is a name or an address, without a port";
+        application.host = rule;
+    } else if (take_prefix(rule, "notify=")) {
+        if (rule.find_first_not_of("AKEg$lshzxetd") != rule.npos)
+            return "Notifications take letters of AKEg$lshzxetd";
+        application.events = rule;
+    } else if (take_prefix(rule, "script-ms=")) {
+        const auto time = to_number<uint32_t>(rule);
+        if (!time || *time > 3'600'000) return "The time of a script is at most one hour";
+        application.script_ms = *time;
+    } else if (take_prefix(rule, "bytes-max=")) {
+        const auto bytes = to_number<uint64_t>(rule);
+        if (!bytes) return "The quota must be a number of bytes, or 0 for none";
+        application.bytes_max = *bytes;
+    } else {
+        return std::nullopt;
     }
-    const auto bytes = to_number<uint64_t>(rule);
-    if (!bytes) return "The quota must be a number of bytes, or 0 for none";
-    application.bytes_max = *bytes;
     return "";
 }
 
+}  // namespace
+
+std::optional<std::string_view> apply_application_rule(User& user, std::string_view rule) {
+    if (take_prefix(rule, "database=")) return set_database(user.application, rule);
+    const auto wrong = set_member(user.application, rule);
+    if (wrong && user.application.database == 0)
+        return "Only an application has this rule; asterias app create makes one";
+    return wrong;
+}
+
 std::vector<std::string> application_rules_of(const User& user) {
-    const auto& [database, bytes_max, has_sql] = user.application;
-    if (database == 0) return {};
-    std::vector<std::string> rules{"database=" + std::to_string(database)};
-    if (bytes_max != 0) rules.push_back("bytes-max=" + std::to_string(bytes_max));
-    if (has_sql) rules.emplace_back("sql=yes");
+    const Application& own = user.application;
+    if (own.database == 0) return {};
+    std::vector<std::string> rules{"database=" + std::to_string(own.database)};
+    if (own.bytes_max != 0) rules.push_back("bytes-max=" + std::to_string(own.bytes_max));
+    if (own.has_sql) rules.emplace_back("sql=yes");
+    if (own.is_whole) rules.emplace_back("databases=16");
+    if (own.has_given_password) rules.emplace_back("given-password=yes");
+    if (own.script_ms != 0) rules.push_back("script-ms=" + std::to_string(own.script_ms));
+    if (!own.host.empty()) rules.push_back("host=" + own.host);
+    if (!own.events.empty()) rules.push_back("notify=" + own.events);
+    for (const std::string& claim : own.names)
+        rules.push_back("owns=" + claim);
     return rules;
 }
 
@@ -78,15 +120,15 @@ std::string topic_prefix_of(std::string_view application) { return std::string(a
 
 Result<uint16_t> free_database(const Table& table, std::string_view name) {
     constexpr uint64_t kCount = kLastApplicationDatabase - kFirstApplicationDatabase + 1;
-    static_assert(kApplicationsMax < kCount);
+    static_assert(kApplicationsMax < kCount / kApplicationDatabases);
     std::set<uint16_t> taken;
     for (const auto& [other, user] : table.users)
-        if (user.application.database != 0) taken.insert(user.application.database);
+        if (user.application.database != 0) taken.insert(block_of(user.application.database));
     if (taken.size() >= kApplicationsMax)
         return fail(Errc::Limit, "a cluster has at most 1000 applications (applications-max)");
     for (uint64_t place = stable_hash(name) % kCount;; ++place) {
         const auto number = static_cast<uint16_t>(kFirstApplicationDatabase + place % kCount);
-        if (!taken.contains(number)) return number;
+        if (is_in_whole_block(number) && !taken.contains(block_of(number))) return number;
     }
 }
 
@@ -102,17 +144,45 @@ std::vector<std::string> rules_for_application(const std::string& name, uint16_t
     return rules;
 }
 
+std::vector<std::string> rules_for_whole_redis(bool may_run_scripts) {
+    std::vector<std::string> rules =
+        split_rules("databases=16 +client|list +client|kill +client|unblock +module|list +role");
+    if (may_run_scripts) rules.insert(rules.end(), {"+function", "+fcall", "+fcall_ro", "+script"});
+    return rules;
+}
+
+std::string_view name_in_password(std::string_view password) {
+    const size_t hyphen = password.rfind('-');
+    const bool is_drawn =
+        hyphen != password.npos && password.size() - hyphen == kPasswordDigits + 1;
+    return is_drawn ? password.substr(0, hyphen) : "";
+}
+
+Result<void> check_host(std::string_view host) {
+    constexpr std::string_view kCharacters =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:";
+    const bool has_port = host.contains(':') && host.find(':') == host.rfind(':');
+    if (!has_port && host.find_first_not_of(kCharacters) == host.npos) return {};
+    return fail(Errc::InvalidArgument,
+                "--host takes a host name or an address, without a port and without brackets");
+}
+
 Result<void> check_applications(const Table& table) {
-    std::map<uint16_t, std::string_view> owners;
+    std::map<int, std::string_view> owners;
     for (const auto& [name, user] : table.users) {
-        if (user.application.database == 0) continue;
+        const Application& own = user.application;
+        if (own.database == 0) continue;
         TRY(check_application_name(name));
-        const auto [owner, is_new] = owners.try_emplace(user.application.database, name);
-        if (!is_new)
-            return fail(Errc::Conflict, "the applications " + std::string(owner->second) + " and " +
-                                            name + " would have the same database");
+        if (own.is_whole && !is_in_whole_block(own.database))
+            return fail(Errc::Conflict,
+                        "the application " + name + " has no room for further databases");
+        for (int number = 0; number < (own.is_whole ? kApplicationDatabases : 1); ++number)
+            if (const auto [owner, is_new] = owners.try_emplace(own.database ^ number, name);
+                !is_new)
+                return fail(Errc::Conflict, "the applications " + std::string(owner->second) +
+                                                " and " + name + " would have the same database");
     }
-    return {};
+    return check_claims(table);
 }
 
 }  // namespace asterias::users

@@ -33,6 +33,23 @@ TEST_F(Applications, SurviveTheTableAPageAndAnAclFile) {
     EXPECT_EQ(changed({}, parse_acl_file(acl_file_of(table)).value(), around).value(), table);
 }
 
+TEST_F(Applications, KeepTheirDescription) {
+    table = with("shop",
+                 "database=5000 databases=16 given-password=yes script-ms=9 host=a.test "
+                 "notify=Ex owns=MQTT:shop/* owns=topic:orders* owns=vhost:/")
+                .value();
+    EXPECT_EQ(table.users.at("shop").application.names.front(), "mqtt:shop/#");
+    EXPECT_EQ(decode_table(encode(table)).value(), table);
+    const Page page{1, 7, {{"shop", table.users.at("shop")}}};
+    EXPECT_EQ(decode_page(encode(page)).value().users, page.users);
+    EXPECT_EQ(changed({}, parse_acl_file(acl_file_of(table)).value(), around).value(), table);
+    for (const char* rules : {"database=5007", "database=6000 owns=topic:orders-eu",
+                              "database=6000 owns=mqtt:shop", "database=64999 databases=16"})
+        EXPECT_FALSE(with("blog", rules)) << rules;
+    EXPECT_TRUE(with("blog", "database=5008 owns=topic:order"));
+    EXPECT_TRUE(with("shop", "resetowns").value().acls.empty());
+}
+
 TEST_F(Applications, NeverShareADatabase) {
     const uint16_t first = free_database(table, "shop").value();
     table = with("other", "database=" + std::to_string(first)).value();
@@ -55,7 +72,7 @@ TEST_F(Applications, StayRestrictedWithAllRights) {
 
 TEST_F(Applications, ARevocationWidensNoRight) {
     table = with("ann", "+set ~shop.log role=reader~blog.* role=writer~shop/*").value();
-    EXPECT_EQ(revoke_grants(table, "shop", 5000),
+    EXPECT_EQ(revoke_grants(table, "shop", {5000}),
               (std::vector<std::string>{"user ann ~shop.log", "user ann role=writer~shop/*"}));
     const User& ann = table.users.at("ann");
     EXPECT_EQ(ann.roles, (std::vector<Binding>{{"reader", {"blog.*"}}}));

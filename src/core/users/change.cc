@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "core/users/application.h"
 #include "core/users/limits.def"
+#include "core/users/owners/claims.h"
 #include "core/users/owners/grants.h"
 #include "core/users/owners/sql.h"
 #include "core/users/rabbitmq.h"
@@ -96,6 +97,7 @@ Result<void> edit_user(Table& table, const Edit& edit, const Surroundings& aroun
     User user = before.value_or(User());
     if (edit.kind == Kind::ReplaceUser) user = {.serial = user.serial, .tokens = user.tokens};
     user = TRY(with_rules(std::move(user), edit.rules, around.vocabulary));
+    follow_claims(edit.name, before ? before->application : Application(), user, table.acls);
     TRY(check_removals(table, user, edit, around.vocabulary));
     TRY(check_sql_user(edit.name, before, user));
     TRY(edit_tokens(user, edit, around.second));
@@ -230,8 +232,8 @@ Result<void> apply_edit(Table& table, const Edit& edit, const Change& change,
             return {};
         case Kind::RemoveUser:
             if (std::ranges::count(edit.rules, kWithGrants) > 0 && table.users.contains(edit.name))
-                if (const uint16_t database = table.users.at(edit.name).application.database)
-                    revoke_grants(table, edit.name, database);
+                if (const Application own = table.users.at(edit.name).application; own.database)
+                    revoke_grants(table, edit.name, own);
             return remove_user(table, edit.name, around.configured);
         case Kind::SetCredential:
             return edit_credential(table, edit, change.is_allowed_by_acl, around);

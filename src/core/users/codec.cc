@@ -13,8 +13,9 @@ namespace {
 
 // A table without ACLs and quotas keeps the first format, which earlier versions can read.
 constexpr uint8_t kUsersFormat = 1, kFormatWithAcls = 2, kThirdFormat = 3, kFormatWithEtcd = 4;
-constexpr uint8_t kFormatWithApplications = 5;
-constexpr uint8_t kPageFormat = 1, kPageFormatWithApplications = 2;
+constexpr uint8_t kFormatWithApplications = 5, kFormatWithDescriptions = 6;
+constexpr uint8_t kPageFormat = 1, kPageFormatWithApplications = 2, kPageFormatWithDescriptions = 3;
+constexpr uint8_t kIsDescribed = 2;  // a flag of an application, which needs the last two formats
 constexpr size_t kPageChecksumBytes = 4;
 
 void put(wire::Writer& out, const std::string& text) { out.bytes(text); }
@@ -203,15 +204,32 @@ void get_additions(wire::Reader& in, User& user) {
 void put_application(wire::Writer&, const Selectors&) {}
 void get_application(wire::Reader&, Selectors&) {}
 void put_application(wire::Writer& out, const User& user) {
-    const auto& [database, bytes_max, has_sql] = user.application;
-    out.u16(database);
-    if (database != 0) out.varint(bytes_max).u8(has_sql);
+    const Application& own = user.application;
+    out.u16(own.database);
+    if (own.database == 0) return;
+    out.varint(own.bytes_max).u8(own.has_sql | (own.needs_histories() ? kIsDescribed : 0));
+    if (!own.needs_histories()) return;
+    out.u8(own.is_whole).u8(own.has_given_password).u32(own.script_ms);
+    put_all(out, own.host, own.events, own.names);
 }
 void get_application(wire::Reader& in, User& user) {
     const uint16_t database = in.u16();
     if (database == 0) return;
-    user.application = {database, in.varint(), in.u8() != 0};
+    Application& own = user.application = {database, in.varint()};
+    const uint8_t flags = in.u8();
+    own.has_sql = flags & 1;
     if (!is_application_database(database)) in.set_failed();
+    if (!(flags & kIsDescribed)) return;
+    own.is_whole = in.u8() != 0;
+    own.has_given_password = in.u8() != 0;
+    own.script_ms = in.u32();
+    get_all(in, own.host, own.events, own.names);
+}
+
+template <typename Map>
+bool has_descriptions(const Map& users) {
+    return std::ranges::any_of(
+        users, [](const auto& one) { return one.second.application.needs_histories(); });
 }
 
 template <typename Map>
@@ -221,7 +239,7 @@ bool has_applications(const Map& users) {
 }
 
 bool is_page_format(uint8_t format) {
-    return format == kPageFormat || format == kPageFormatWithApplications;
+    return format >= kPageFormat && format <= kPageFormatWithDescriptions;
 }
 
 template <typename Map>
@@ -287,7 +305,10 @@ bool needs_third_format(const Table& table) {
 Bytes encode(const Page& page) {
     wire::Writer out(4096);
     const bool is_later = has_applications(page.users);
-    out.u64(page.id).u8(is_later ? kPageFormatWithApplications : kPageFormat).varint(page.number);
+    const uint8_t format = has_descriptions(page.users) ? kPageFormatWithDescriptions
+                           : is_later                   ? kPageFormatWithApplications
+                                                        : kPageFormat;
+    out.u64(page.id).u8(format).varint(page.number);
     put_named(out, page.users, is_later ? kFormatWithApplications : kThirdFormat);
     const Bytes body = out.take();
     return wire::Writer(body.size() + kPageChecksumBytes)
@@ -326,7 +347,8 @@ Bytes encode(const Table& table) {
     if (table == Table()) return {};
     wire::Writer out(256);
     const bool has_acls = !table.acls.empty() || !table.quotas.empty();
-    const uint8_t format = has_applications(table.users)   ? kFormatWithApplications
+    const uint8_t format = has_descriptions(table.users)   ? kFormatWithDescriptions
+                           : has_applications(table.users) ? kFormatWithApplications
                            : needs_format_with_etcd(table) ? kFormatWithEtcd
                            : needs_third_format(table)     ? kThirdFormat
                            : has_acls                      ? kFormatWithAcls
@@ -345,7 +367,7 @@ Result<Table> decode_table(const Bytes& bytes) {
     if (bytes.empty()) return table;
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (format < kUsersFormat || format > kFormatWithApplications)
+    if (format < kUsersFormat || format > kFormatWithDescriptions)
         return fail(Errc::Unsupported, "the stored users have format " + std::to_string(format) +
                                            ", which only a later version can read");
     table.guests = get_up_to(in, Guests::Nothing);

@@ -1,2 +1,3 @@
-module(COLD change codec etcd kafka mqtt owners/grants pages rabbitmq restore roles
+module(COLD application change codec etcd kafka mqtt owners/claims owners/grants pages rabbitmq
+            restore roles
        DEPS base wire core/catalogue)

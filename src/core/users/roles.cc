@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/users/owners/claims.h"
+
 namespace asterias::users {
 namespace {
 
@@ -70,6 +72,8 @@ Selectors selectors_of(const Table& table, const User& user) {
             all.push_back(narrow);
             if (lacks_keys) all.push_back({own.commands, narrow.patterns});
         }
+    for (Selector& selector : selectors_of_claims(user.application))
+        all.push_back(std::move(selector));
     return all;
 }
 

@@ -253,7 +253,8 @@ size_t count_rules(const Selectors& selectors) {
 
 size_t count_rules(const User& user) {
     size_t count = count_rules(user.selectors) + user.subjects.size() + user.tags.size() +
-                   user.permissions.size() + user.topic_permissions.size();
+                   user.permissions.size() + user.topic_permissions.size() +
+                   user.application.names.size();
     for (const Binding& binding : user.roles)
         count += std::max<size_t>(binding.scopes.size(), 1);
     return count;

@@ -97,6 +97,15 @@ struct Application {
     uint16_t database = 0;   // 0 if the user is no application
     uint64_t bytes_max = 0;  // or 0 for no quota
     bool has_sql = false;
+    // The members below need the level Histories.
+    bool is_whole = false;  // it has 16 databases, and its own scripts, functions and clients
+    bool has_given_password = false;   // an administrator chose it, so it does not tell the name
+    uint32_t script_ms = 0;            // or 0 for a share of script-timeout
+    std::string host{};                // of its variables, or empty for the node that is asked
+    std::string events{};              // its notify-keyspace-events, or empty for that of the node
+    std::vector<std::string> names{};  // its further claims (owners/claims.h)
+
+    bool needs_histories() const { return *this != Application{database, bytes_max, has_sql}; }
     bool operator==(const Application&) const = default;
 };
 

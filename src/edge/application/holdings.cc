@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "core/store/span.h"
 #include "core/users/application.h"
+#include "edge/application/small_holdings.h"
 #include "edge/file/files.h"
 #include "edge/shared/api.h"
 #include "edge/shared/gateway.h"
@@ -16,6 +17,7 @@
 #include "facet/file/versions.h"
 #include "facet/file_commands/api.h"
 #include "facet/queue/api.h"
+#include "facet/queue/names.h"
 #include "facet/topic_commands/api.h"
 #include "port/co_try.h"
 #include "port/scope.h"
@@ -23,6 +25,7 @@
 #include "proto/http/request.h"
 #include "proto/policy/acl.h"
 #include "proto/policy/policy.h"
+#include "service/feed/channel.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_application {
@@ -58,11 +61,31 @@ Result<kv::Reply> unless_error(kv::Reply reply) {
 
 constexpr size_t kRowsOfPage = 1000;
 
-std::string queue_prefix_of(const Owner& owner) { return "@" + owner.name + "/"; }
+using users::Claim;
 
-// Returns the rows of all pages of a list of queues, exchanges or topics.
-template <typename Row>
-port::Task<Result<std::vector<Row>>> list_all(AdminRunner& admin_runner, resp::Request list) {
+std::vector<uint16_t> databases_of(const users::Application& application) {
+    std::vector<uint16_t> all(application.is_whole ? kApplicationDatabases : 1);
+    for (uint16_t number = 0; uint16_t& one : all)
+        one = application.database ^ number++;
+    return all;
+}
+
+bool is_named_host(const Claim& claim) {
+    return claim.kind == Claim::Kind::Vhost && claim.name != "/";
+}
+
+bool belongs_to(const Claim& claim, const std::string& topic) { return claim.has(topic); }
+bool belongs_to(const Claim& claim, const Bytes& name) {
+    return claim.kind == Claim::Kind::Vhost
+               ? queue::Name::of(name).host == claim.name && !users::is_cluster_queue(name.view())
+               : claim.has(name.view());
+}
+
+// Returns the rows of all queues, exchanges or topics of a claim.
+template <typename List, typename Row>
+port::Task<Result<std::vector<Row>>> list_all(AdminRunner& admin_runner, Claim claim) {
+    const std::string stem = users::stem_of(claim);
+    const resp::Request list = stem.empty() ? List() : List{stem};
     std::vector<Row> rows;
     for (bool has_more = true; has_more;) {
         api::Option after;
@@ -73,8 +96,13 @@ port::Task<Result<std::vector<Row>>> list_all(AdminRunner& admin_runner, resp::R
         for (const kv::Reply& row : page.items)
             rows.push_back(kv::from_reply<Row>(row));
     }
+    std::erase_if(rows, [&claim](const Row& row) { return !belongs_to(claim, row.name); });
     co_return rows;
 }
+
+constexpr auto kQueuesOf = list_all<api::QueueList, api::QueueRow>;
+constexpr auto kExchangesOf = list_all<api::ExchangeList, api::ExchangeRow>;
+constexpr auto kTopicsOf = list_all<api::TopicList, api::TopicRow>;
 
 // The list begins shortly before the name.
 port::Task<Result<std::optional<api::BucketRow>>> find_bucket(AdminRunner& admin_runner,
@@ -114,26 +142,54 @@ port::Task<Result<void>> remove_one(AdminRunner& admin_runner, resp::Request com
     co_return std::unexpected(reply.error());
 }
 
-// The built-in exchanges go with their virtual host.
-port::Task<Result<void>> empty_virtual_host(AdminRunner& admin_runner, std::string prefix) {
-    const auto queues =
-        CO_TRY(co_await list_all<api::QueueRow>(admin_runner, api::QueueList{prefix}));
-    for (const api::QueueRow& queue : queues)
-        CO_TRY(co_await remove_one(admin_runner, api::QueueDelete{queue.name}));
-    const auto exchanges =
-        CO_TRY(co_await list_all<api::ExchangeRow>(admin_runner, api::ExchangeList{prefix}));
+// The built-in exchanges go with their virtual host. A delayed exchange takes its own queue along.
+port::Task<Result<void>> empty_virtual_host(AdminRunner& admin_runner, Claim claim) {
+    const auto exchanges = CO_TRY(co_await kExchangesOf(admin_runner, claim));
     for (const api::ExchangeRow& exchange : exchanges) {
-        const std::string_view name = exchange.name.view();
-        if (name == prefix || name.starts_with(prefix + "amq.")) continue;
+        const std::string name = queue::Name::of(exchange.name).local;
+        if (name.empty() || name.starts_with("amq.")) continue;
         CO_TRY(co_await remove_one(admin_runner, api::ExchangeDelete{exchange.name}));
     }
+    const auto queues = CO_TRY(co_await kQueuesOf(admin_runner, claim));
+    for (const api::QueueRow& queue : queues)
+        CO_TRY(co_await remove_one(admin_runner, api::QueueDelete{queue.name}));
     co_return Result<void>();
 }
 
-port::Task<Result<std::vector<api::TopicRow>>> list_topics_of(AdminRunner& admin_runner,
-                                                              const Owner& owner) {
-    return list_all<api::TopicRow>(admin_runner,
-                                   api::TopicList{users::topic_prefix_of(owner.name)});
+port::Task<Result<void>> remove_topics(AdminRunner& admin_runner, Claim claim) {
+    const auto topics = CO_TRY(co_await kTopicsOf(admin_runner, claim));
+    for (const api::TopicRow& topic : topics)
+        CO_TRY(co_await remove_one(admin_runner, api::TopicDelete{topic.name}));
+    co_return co_await remove_consumer_groups(admin_runner, claim);
+}
+
+// `found` outlives the task.
+port::Task<Result<void>> add_holdings(AdminRunner& admin_runner, Claim claim, Holdings& found) {
+    if (claim.kind == Claim::Kind::Vhost) {
+        const auto queues = CO_TRY(co_await kQueuesOf(admin_runner, claim));
+        found.queues += queues.size();
+        for (const api::QueueRow& queue : queues) {
+            found.messages += queue.ready + queue.delayed + queue.unacked;
+            found.queue_bytes += queue.bytes;
+        }
+    } else if (claim.kind == Claim::Kind::Topic) {
+        const auto topics = CO_TRY(co_await kTopicsOf(admin_runner, claim));
+        found.topics += topics.size();
+        for (const api::TopicRow& topic : topics)
+            found.topic_bytes += static_cast<uint64_t>(topic.bytes);
+    } else if (claim.kind == Claim::Kind::Bucket) {
+        const auto bucket = CO_TRY(co_await find_bucket(admin_runner, claim.name));
+        if (!bucket) co_return Result<void>();
+        const uint64_t unfinished = CO_TRY(co_await bytes_of_uploads(admin_runner, claim.name));
+        found.files += bucket->files;
+        found.file_bytes += bucket->bytes + bucket->old_bytes + unfinished;
+    } else {
+        const AdminRunner::Size size =
+            CO_TRY(co_await walk_small(admin_runner, claim, Walk::Measure));
+        found.others += size.keys;
+        found.other_bytes += size.bytes;
+    }
+    co_return Result<void>();
 }
 
 // Returns false if the bucket was empty.
@@ -205,13 +261,17 @@ bool acl_admits(const file::Settings& settings, const std::string& user) {
 }
 
 bool notifies(const file::Bucket& bucket, const file::EventRules& events,
-              const std::string& application) {
-    const std::string queues = "@" + application + "/",
-                      topics = users::topic_prefix_of(application);
+              const std::vector<Claim>& claims) {
+    const auto is_claimed = [&claims](const std::string& name, bool is_topic) {
+        return std::ranges::any_of(claims, [&](const Claim& claim) {
+            return claim.kind == (is_topic ? Claim::Kind::Topic : Claim::Kind::Vhost) &&
+                   belongs_to(claim, Bytes::copy(name));
+        });
+    };
     return std::ranges::any_of(bucket.arrivals,
-                               [&](const auto& rule) { return rule.queue.starts_with(queues); }) ||
+                               [&](const auto& rule) { return is_claimed(rule.queue, false); }) ||
            std::ranges::any_of(events.rules, [&](const file::EventRule& rule) {
-               return rule.target.name.starts_with(rule.target.is_topic ? topics : queues);
+               return is_claimed(rule.target.name, rule.target.is_topic);
            });
 }
 
@@ -250,7 +310,7 @@ private:
         edge::Usage& usage = *account->usage;
         const bool had_grown = usage.has_grown.exchange(false);
         const Instant began = gateway_.now();
-        Owner owner{account->name, account->user.application.database};
+        Owner owner{account->name, account->user.application};
         const auto found = co_await measure(admin_runner_, std::move(owner));
         const uint64_t quota = quota_of(*account);
         if (found || quota == 0) usage.is_full = quota != 0 && found->bytes() >= quota;
@@ -307,65 +367,118 @@ port::Task<Result<kv::Reply>> AdminRunner::ask_files(kv::Command call) {
     co_return unless_error(std::move(outcome.reply));
 }
 
-port::Task<Result<AdminRunner::Size>> AdminRunner::size_of(uint16_t database) {
+port::Task<Result<execute::Outcome>> AdminRunner::execute(kv::Command command) {
+    edge::Gateway* open = CO_TRY(gateway());
+    const auto arrival = std::make_shared<Arrival>(shard_);
+    const execute::StreamId stream(open->new_client_id());
+    open->strategy.execute({std::move(command), {}, open->options.command_timeout, stream},
+                           [pledge = Pledge(arrival)](execute::Outcome answer) mutable {
+                               pledge.keep(std::move(answer));
+                           });
+    co_return co_await *arrival;
+}
+
+port::Task<Result<kv::Reply>> AdminRunner::ask_facet(kv::Command call) {
+    const edge::Gateway* open = CO_TRY(gateway());
+    if (open->about.feed && open->about.feed->layout().parts_of({.facet = call.facet}).empty())
+        co_return kv::Reply::nil();
+    execute::Outcome outcome = CO_TRY(co_await execute(std::move(call)));
+    co_return unless_error(std::move(outcome.reply));
+}
+
+port::Task<Result<edge::SpanProgress>> AdminRunner::count(uint16_t database, int64_t question) {
     edge::SpanProgress span;
-    span.command = {.op = kv::Op::Count, .database = database, .number = kv::kCountSize};
-    for (;;) {
-        edge::Gateway* open = CO_TRY(gateway());
-        const auto arrival = std::make_shared<Arrival>(shard_);
-        const execute::StreamId stream(open->new_client_id());
-        open->strategy.execute({span.command, {}, open->options.command_timeout, stream},
-                               [pledge = Pledge(arrival)](execute::Outcome answer) mutable {
-                                   pledge.keep(std::move(answer));
-                               });
-        execute::Outcome outcome = co_await *arrival;
+    span.command = {.op = kv::Op::Count, .database = database, .number = question};
+    for (;; span.turn_to_next()) {
+        execute::Outcome outcome = CO_TRY(co_await execute(span.command));
         if (span.take(std::move(outcome.reply), outcome.listing.get(), 0)) break;
-        span.turn_to_next();
     }
-    CO_TRY(unless_error(std::move(span.found)));
-    // For this question, the third figure of a database is its size.
-    const auto [keys, bytes] = span.figures[database];
-    co_return Size{static_cast<uint64_t>(keys), static_cast<uint64_t>(bytes)};
+    CO_TRY(unless_error(span.found));
+    co_return span;
+}
+
+// One question finds the databases that have keys, because most of the 16 have none.
+port::Task<Result<AdminRunner::Size>> AdminRunner::size_of(users::Application application) {
+    const edge::SpanProgress used = CO_TRY(co_await count(0, 1));
+    const auto databases = databases_of(application);
+    Size size;
+    for (const uint16_t database : databases) {
+        if (!used.figures.contains(database)) continue;
+        edge::SpanProgress span = CO_TRY(co_await count(database, kv::kCountSize));
+        // For this question, the third figure of a database is its size.
+        const auto [keys, bytes] = span.figures[database];
+        size.keys += static_cast<uint64_t>(keys);
+        size.bytes += static_cast<uint64_t>(bytes);
+    }
+    co_return size;
 }
 
 port::Task<Result<Holdings>> measure(AdminRunner& admin_runner, Owner owner) {
-    const AdminRunner::Size size = CO_TRY(co_await admin_runner.size_of(owner.database));
+    const AdminRunner::Size size = CO_TRY(co_await admin_runner.size_of(owner.application));
     Holdings found{.keys = size.keys, .key_bytes = size.bytes};
-    const api::QueueList list{queue_prefix_of(owner)};
-    const auto queues = CO_TRY(co_await list_all<api::QueueRow>(admin_runner, list));
-    found.queues = queues.size();
-    for (const api::QueueRow& queue : queues) {
-        found.messages += queue.ready + queue.delayed + queue.unacked;
-        found.queue_bytes += queue.bytes;
-    }
-    const auto topics = CO_TRY(co_await list_topics_of(admin_runner, owner));
-    found.topics = topics.size();
-    for (const api::TopicRow& topic : topics)
-        found.topic_bytes += static_cast<uint64_t>(topic.bytes);
-    const auto bucket = CO_TRY(co_await find_bucket(admin_runner, owner.name));
-    found.has_bucket = bucket.has_value();
-    if (!bucket) co_return found;
-    found.files = bucket->files;
-    const uint64_t unfinished = CO_TRY(co_await bytes_of_uploads(admin_runner, owner.name));
-    found.file_bytes = bucket->bytes + bucket->old_bytes + unfinished;
+    for (const std::vector<Claim> claims = owner.claims(); const Claim& claim : claims)
+        CO_TRY(co_await add_holdings(admin_runner, claim, found));
     co_return found;
 }
 
+// The virtual host / always exists, so it counts only if it has queues.
+port::Task<Result<bool>> is_in_use(AdminRunner& admin_runner, Claim claim) {
+    if (claim.kind == Claim::Kind::Bucket) {
+        const auto bucket = CO_TRY(co_await find_bucket(admin_runner, claim.name));
+        co_return bucket.has_value();
+    }
+    if (is_named_host(claim)) {
+        const auto host = co_await admin_runner.run(api::VhostGetMeta{claim.name});
+        if (!host && host.error().code != Errc::NotFound) co_return std::unexpected(host.error());
+        co_return host.has_value();
+    }
+    Holdings found;
+    CO_TRY(co_await add_holdings(admin_runner, claim, found));
+    co_return found.queues + found.topics + found.others > 0;
+}
+
 port::Task<Result<void>> provide(AdminRunner& admin_runner, Owner owner) {
-    CO_TRY(co_await admin_runner.run(api::VhostCreate{owner.name}));
-    CO_TRY(co_await admin_runner.run(api::FileCreate{owner.name}));
+    for (const std::vector<Claim> claims = owner.claims(); const Claim& claim : claims) {
+        if (is_named_host(claim)) CO_TRY(co_await admin_runner.run(api::VhostCreate{claim.name}));
+        if (claim.kind == Claim::Kind::Bucket)
+            CO_TRY(co_await admin_runner.run(api::FileCreate{claim.name}));
+    }
     co_return Result<void>();
 }
 
-// The bucket comes first. If a retention keeps one of its files, all other data is still there.
+port::Task<Result<void>> clear_for_restore(AdminRunner& admin_runner, Owner owner) {
+    for (const std::vector<Claim> claims = owner.claims(); const Claim& claim : claims) {
+        if (claim.kind == Claim::Kind::Topic) CO_TRY(co_await remove_topics(admin_runner, claim));
+        if (claim.kind == Claim::Kind::Vhost)
+            CO_TRY(co_await empty_virtual_host(admin_runner, claim));
+    }
+    const users::Application& own = owner.application;
+    for (const auto databases = databases_of(own); const uint16_t database : databases)
+        CO_TRY(co_await admin_runner.run(api::FlushDb{}, database));
+    if (own.is_whole) CO_TRY(co_await admin_runner.run(api::FunctionFlush{}, own.database));
+    co_return Result<void>();
+}
+
+// The buckets come first. If a retention keeps one of their files, all other data is still there.
+// The sessions of MQTT go before its topics, because a will may leave a retained message.
 port::Task<Result<void>> erase(AdminRunner& admin_runner, Owner owner) {
-    CO_TRY(co_await remove_bucket(admin_runner, owner.name));
-    const auto topics = CO_TRY(co_await list_topics_of(admin_runner, owner));
-    for (const api::TopicRow& topic : topics)
-        CO_TRY(co_await remove_one(admin_runner, api::TopicDelete{topic.name}));
-    CO_TRY(co_await empty_virtual_host(admin_runner, queue_prefix_of(owner)));
-    CO_TRY(co_await remove_one(admin_runner, api::VhostDelete{owner.name}));
-    CO_TRY(co_await admin_runner.run(api::FlushDb{}, owner.database));
+    const std::vector<Claim> claims = owner.claims();
+    for (const Claim& claim : claims)
+        if (claim.kind == Claim::Kind::Bucket)
+            CO_TRY(co_await remove_bucket(admin_runner, claim.name));
+    if (std::ranges::count(claims, Claim::Kind::Mqtt, &Claim::kind) > 0)
+        CO_TRY(co_await end_mqtt_sessions(admin_runner, owner.name));
+    if (std::ranges::count(claims, Claim::Kind::Etcd, &Claim::kind) > 0)
+        CO_TRY(co_await revoke_etcd_leases(admin_runner, owner.name));
+    for (const Claim& claim : claims)
+        if (claim.kind > Claim::Kind::Topic)
+            CO_TRY(co_await walk_small(admin_runner, claim, Walk::Erase));
+    CO_TRY(co_await clear_for_restore(admin_runner, owner));
+    for (const Claim& claim : claims)
+        if (is_named_host(claim))
+            CO_TRY(co_await remove_one(admin_runner, api::VhostDelete{claim.name}));
+    const users::Application& own = owner.application;
+    if (own.is_whole) CO_TRY(co_await admin_runner.run(api::ScriptFlush{}, own.database));
     co_return Result<void>();
 }
 
@@ -395,7 +508,9 @@ port::Task<Result<Words>> locked_files(AdminRunner& admin_runner, std::string bu
     co_return locked;
 }
 
-port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, std::string application) {
+port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, Owner owner) {
+    const std::string& application = owner.name;
+    const std::vector<Claim> claims = owner.claims();
     OtherBuckets found;
     file::ListBuckets list{.with_events = true};
     for (bool has_more = true; has_more;) {
@@ -403,7 +518,7 @@ port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, std::s
         has_more = page.has_more;
         for (size_t i = 0; i < page.items.size(); ++i) {
             const std::string& name = list.after = page.items[i].name;
-            if (name == application) continue;
+            if (std::ranges::count(claims, Claim{Claim::Kind::Bucket, name}) > 0) continue;
             ++found.count;
             const file::ReadSettings read{name};
             const file::Settings settings = CO_TRY(co_await ask_store(admin_runner, read));
@@ -411,7 +526,7 @@ port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, std::s
                 found.grants.push_back("the policy of the bucket " + name);
             if (acl_admits(settings, application))
                 found.grants.push_back("the ACL of the bucket " + name);
-            if (notifies(page.items[i], page.events[i], application))
+            if (notifies(page.items[i], page.events[i], claims))
                 found.grants.push_back("the notifications of the bucket " + name);
         }
     }

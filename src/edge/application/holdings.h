@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "core/users/owners/claims.h"
 #include "edge/shared/commands/span.h"
 #include "port/task.h"
 #include "proto/resp/request.h"
@@ -25,29 +26,35 @@ public:
     port::Task<Result<kv::Reply>> run(resp::Request command, uint16_t database = 0);
     // Sends a call of facet/file, which no policy of a bucket can deny. The reply may be a refusal.
     port::Task<Result<kv::Reply>> ask_files(kv::Command call);
+    // Sends an internal call of another facet. The reply is nil if its keyspace does not exist.
+    port::Task<Result<kv::Reply>> ask_facet(kv::Command call);
 
     struct Size {
         uint64_t keys = 0, bytes = 0;
     };
-    // Adds up the keys of a database in all keyspaces.
-    port::Task<Result<Size>> size_of(uint16_t database);
+    // Adds up the keys of an application's databases in all keyspaces.
+    port::Task<Result<Size>> size_of(users::Application application);
 
     Instant deadline = Instant::max();
 
 private:
     Result<edge::Gateway*> gateway() const;
+    port::Task<Result<execute::Outcome>> execute(kv::Command command);
+    port::Task<Result<edge::SpanProgress>> count(uint16_t database, int64_t question);
 
     port::Shard& shard_;
     const edge::Weak<edge::Gateway> gateway_;
     const std::string user_name_;
 };
 
-// The data of an application, which is its database, its virtual host, its bucket, and the topics
-// with its prefix. Errors: those of AdminRunner.
+// The data of an application, which is its databases and its claims.
+// Errors: those of AdminRunner.
 // Threading: one shard. `admin_runner` outlives each task.
 struct Owner {
     std::string name;
-    uint16_t database = 0;
+    users::Application application{};
+
+    std::vector<users::Claim> claims() const { return users::claims_of(name, application); }
 };
 
 // The sizes are those of one replica, before compression.
@@ -55,17 +62,23 @@ struct Holdings {
     uint64_t keys = 0, key_bytes = 0;
     uint64_t queues = 0, messages = 0, queue_bytes = 0;
     uint64_t topics = 0, topic_bytes = 0;
-    uint64_t files = 0, file_bytes = 0;  // the bytes include old versions and unfinished uploads
-    bool has_bucket = false;
+    uint64_t files = 0, file_bytes = 0;    // the bytes include old versions and unfinished uploads
+    uint64_t others = 0, other_bytes = 0;  // etcd keys, retained messages, locks and services
 
-    uint64_t bytes() const { return key_bytes + queue_bytes + topic_bytes + file_bytes; }
+    uint64_t bytes() const {
+        return key_bytes + queue_bytes + topic_bytes + file_bytes + other_bytes;
+    }
 };
 
 port::Task<Result<Holdings>> measure(AdminRunner& admin_runner, Owner owner);
-// Creates the virtual host and the bucket, unless they exist.
+// Whether the cluster has anything with a name of the claim.
+port::Task<Result<bool>> is_in_use(AdminRunner& admin_runner, users::Claim claim);
+// Creates the virtual hosts and the buckets, unless they exist.
 port::Task<Result<void>> provide(AdminRunner& admin_runner, Owner owner);
 // After an error, another call continues the work. Requires: the application writes no more.
 port::Task<Result<void>> erase(AdminRunner& admin_runner, Owner owner);
+// Like erase(), for the keys, functions, queues, exchanges, topics and consumer groups alone.
+port::Task<Result<void>> clear_for_restore(AdminRunner& admin_runner, Owner owner);
 
 // What the buckets have that hinders the deletion or the creation of an application. Errors: those
 // of AdminRunner. Threading: one shard. `admin_runner` outlives each task.
@@ -79,6 +92,6 @@ struct OtherBuckets {
     // its queues and topics.
     Words grants{};
 };
-port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, std::string application);
+port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, Owner owner);
 
 }  // namespace asterias::edge_application

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/users/application.h"
 #include "edge/resp/client.h"
 #include "edge/resp/limits.def"
 #include "edge/resp/write.h"
@@ -17,6 +18,26 @@ constexpr std::string_view kTooManyOfGuest =
     "ERR too many commands before AUTH (guest-commands-max); the connection is closed";
 
 constexpr Duration kLateReplyTime = seconds(1);  // to read why a late login has failed
+
+// Returns the applications that a password without a name may belong to.
+std::vector<std::string> possible_owners(const Guard* guard, std::string_view password) {
+    const edge::DirectoryPtr known = guard ? guard->directory() : nullptr;
+    if (!known || known->applications().empty() || !edge::token_id_of(password).empty() ||
+        guard->remembers(edge::kDefaultUser, password))
+        return {};
+    const edge::AccountPtr named = known->find(users::name_in_password(password));
+    std::vector<std::string> names;
+    for (const auto& [database, account] : known->applications()) {
+        const bool may_own = account == named || account->user.application.has_given_password;
+        if (!may_own || account->user.no_password) continue;
+        if (guard->remembers(account->name, password)) return {account->name};
+        if (account == named)
+            names.push_back(account->name);
+        else
+            names.insert(names.begin(), account->name);
+    }
+    return names;
+}
 
 void adopt(Client& client, const resp::HelloOptions& options) {
     if (options.client_name) client.name = options.client_name->str();
@@ -127,7 +148,12 @@ std::variant<Authenticator::Credentials, std::string_view> Authenticator::creden
     if (request.size() > 3) return resp::kSyntaxError;
     if (request.size() == 3) return Credentials{request[1].str(), request[2].str(), {}};
     const bool is_open = !gateway_.options.guard || !gateway_.options.guard->required();
-    if (is_open && edge::token_id_of(request[1].view()).empty()) return resp::kNoPasswordConfigured;
+    if (is_open && edge::token_id_of(request[1].view()).empty()) {
+        if (possible_owners(gateway_.options.guard, request[1].view()).empty())
+            return resp::kNoPasswordConfigured;
+        // The user `default` would accept a wrong password, and the client would see other keys.
+        return Credentials{"", request[1].str(), {}};
+    }
     return Credentials{std::string(edge::kDefaultUser), request[1].str(), {}};
 }
 
@@ -172,9 +198,26 @@ void Authenticator::check(const Credentials& credentials, Guard::Done done) {
     done_ = std::move(done);
     is_checking_ = true;
     client_.intake.hold(Hold::Password);
+    try_names(names_for(credentials), credentials.password);
+}
+
+// The last name is tried first.
+std::vector<std::string> Authenticator::names_for(const Credentials& credentials) const {
+    std::vector<std::string> names;
+    if (credentials.user.empty() || credentials.user == edge::kDefaultUser)
+        names = possible_owners(gateway_.options.guard, credentials.password);
+    names.insert(names.begin(), credentials.user);
+    return names;
+}
+
+void Authenticator::try_names(std::vector<std::string> names, const std::string& password) {
+    const std::string user = std::move(names.back());
+    names.pop_back();
     auto give_up = client_.logins().check(
-        client_.connection->peer(), credentials.user, credentials.password,
-        client_.while_alive([this, user = credentials.user](Guard::Verdict verdict) {
+        client_.connection->peer(), user, password,
+        client_.while_alive([this, user, names, password](Guard::Verdict verdict) {
+            if (verdict == Guard::Verdict::Wrong && !names.empty() && !client_.ended)
+                return try_names(names, password);
             on_verdict(verdict, user);
         }));
     if (done_) give_up_ = std::move(give_up);
@@ -208,8 +251,9 @@ bool Authenticator::take_verdict(Guard::Verdict verdict, const Credentials& cred
                                  resp::ReplyWriter& out) {
     std::optional<edge::User> user;
     if (verdict == Guard::Verdict::Right)
-        user = client_.logins().admit(client_.connection->peer(), credentials.user,
-                                      credentials.password);
+        for (auto names = names_for(credentials); !user && !names.empty(); names.pop_back())
+            user = client_.logins().admit(client_.connection->peer(), names.back(),
+                                          credentials.password);
     const bool is_admitted = user && admit(std::move(*user));
     if (is_admitted && credentials.hello) adopt(client_, *credentials.hello);
     out.speak(client_.version);

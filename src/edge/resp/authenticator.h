@@ -52,6 +52,8 @@ private:
     bool admit(edge::User user);
     bool guest_may_ask();
     void timed_out();
+    std::vector<std::string> names_for(const Credentials& credentials) const;
+    void try_names(std::vector<std::string> names, const std::string& password);
     void on_verdict(Guard::Verdict verdict, const std::string& user);
     void answer(Guard::Verdict verdict);
     // Returns whether the connection has become that user.

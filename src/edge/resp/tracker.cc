@@ -276,7 +276,7 @@ void Tracker::remember(const kv::Command& command) {
         table_.remember(client_.id, key);
 }
 
-uint16_t Tracker::application() const { return client_.user.application(); }
+bool Tracker::reaches(uint16_t database) const { return client_.user.reaches(database); }
 
 void Tracker::invalidate_all() {
     if (may_have_keys_) hold(std::nullopt);

@@ -64,7 +64,7 @@ private:
     bool ignores_own_writes() const override { return options_.no_loop; }
     bool goes_by_prefixes() const override { return options_.broadcast; }
     void invalidate(std::vector<Bytes> keys) override { hold(std::move(keys)); }
-    uint16_t application() const override;
+    bool reaches(uint16_t database) const override;
     void invalidate_all() override;
     void on_open() override;
 

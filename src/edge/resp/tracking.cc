@@ -72,8 +72,7 @@ bool TrackingTable::is_own(uint64_t client, const feed::Event& event) const {
 
 // The keys of an application concern only its own connections, and no other keys concern those.
 bool TrackingTable::concerns(uint64_t client, const feed::Event& event) const {
-    const uint16_t owner = is_application_database(event.database) ? event.database : uint16_t{0};
-    return caches_.at(client)->application() == owner;
+    return caches_.at(client)->reaches(event.database);
 }
 
 // A connection that ignores its own write stays in the table, since it may have reread the key.

@@ -18,8 +18,8 @@ class Cache {
 public:
     virtual bool ignores_own_writes() const = 0;
     virtual bool goes_by_prefixes() const = 0;
-    // Returns the database of the client's application, or 0.
-    virtual uint16_t application() const = 0;
+    // Whether the client can select the stored database.
+    virtual bool reaches(uint16_t database) const = 0;
     virtual void invalidate(std::vector<Bytes> keys) = 0;
     virtual void invalidate_all() = 0;
     // The table sees the changes of all keyspaces from now on.

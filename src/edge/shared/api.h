@@ -37,6 +37,14 @@ struct FlushDb {
     REQUEST_FIELDS(FlushDb)
 };
 
+struct FunctionFlush {
+    REQUEST_FIELDS(FunctionFlush)
+};
+
+struct ScriptFlush {
+    REQUEST_FIELDS(ScriptFlush)
+};
+
 struct Multi {
     REQUEST_FIELDS(Multi)
 };

@@ -80,6 +80,8 @@ std::optional<std::string> Client::redirect(const kv::Command& command) const {
 
 std::optional<Refused> Client::refusal(const resp::CommandSpec& spec,
                                        const resp::Request& request) const {
+    if (spec.id == resp::CommandId::ConfigSet && sets_own_events(user, request))
+        return std::nullopt;
     if (user.reads_only || user.restrictions() || user.acls)
         if (auto error = check_rules(*this, spec, request)) return Refused{std::move(*error)};
     const size_t largest = gateway.argument_bytes_max();
@@ -121,6 +123,8 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
         apply_staged(*this, request);
     else if (awaits_users(spec))
         run_acl_change(*this, spec, request);
+    else if (spec.id == resp::CommandId::ConfigSet && sets_own_events(user, request))
+        set_own_events(*this, request);
     else if (visits_shards(gateway, spec))
         search_clients(*this, spec, request);
     else if (spec.id == resp::CommandId::Info && Info::tells_keyspaces(request) &&

@@ -68,10 +68,8 @@ public:
 
     Logins logins() const;
     port::Address local_address() const;
-    // Returns the database that holds the client's keys. An application calls it 0.
-    uint16_t stored_database() const {
-        return user.application() == 0 ? database : user.application();
-    }
+    // Returns the database that holds the client's keys.
+    uint16_t stored_database() const { return user.database_named(database); }
     // Returns false if the command may add data, and the user's quota is reached.
     bool fits_quota(const resp::CommandSpec& spec) const;
     std::string_view mode_name() const { return follows_slots ? "cluster" : "standalone"; }

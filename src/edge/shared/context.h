@@ -41,22 +41,26 @@ struct Context {
 
     Instant now() const { return shard.clock().now(); }
     uint16_t databases_of(const User& user) const {
-        return user.application() == 0 ? options.databases : uint16_t{1};
+        if (user.application() == 0) return options.databases;
+        return user.has_whole_redis() ? kApplicationDatabases : uint16_t{1};
     }
     // Only this shard adds to the counter.
     Counter& counter_of_shard(std::string_view name, std::string_view help) const {
         return registry.counter(name, help, "shard=\"" + std::to_string(shard.id().value) + "\"");
     }
+    // A script that writes delays all other users of its group, so an application gets less time.
+    uint32_t script_ms_of(const User& user) const {
+        const auto all = static_cast<uint32_t>(options.script_timeout / milliseconds(1));
+        if (user.application() == 0) return all;
+        const uint32_t own = user.account->user.application.script_ms;
+        return own != 0 ? own : std::max(all / 10, std::min(all, 1000U));
+    }
     kv::TranslateLimits limits(const User& user) const {
-        // A script that writes delays all other users of its group.
-        const Duration script_time =
-            user.application() == 0
-                ? options.script_timeout
-                : std::min<Duration>(options.script_timeout, kApplicationScriptTime);
         return {options.key_bytes_max, options.value_bytes_max,
-                databases_of(user),    static_cast<uint32_t>(script_time / milliseconds(1)),
+                databases_of(user),    script_ms_of(user),
                 user.reads_only,       user.script_rights(),
-                user.shown_name(),     user.account ? user.account->user.serial : 0};
+                user.shown_name(),     user.account ? user.account->user.serial : 0,
+                user.application()};
     }
     bool is_of_ap(std::string_view key) const { return about.is_of_ap && about.is_of_ap(key); }
     bool names_ap_key(const kv::Command& command) const {

@@ -481,6 +481,7 @@ void Gateway::tune(const Live& live) {
 void Gateway::review_users() {
     for (const auto& [id, client] : clients)
         review(*client);
+    notifications.tune();
     if (on_tuned) on_tuned();
 }
 

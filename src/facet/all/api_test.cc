@@ -119,6 +119,7 @@ TEST(TypedRequests, FitTheTablesOfServicesAndFlows) {
     expect_fits(names::command_table(), ServiceRegister{kAny, kAny, kAny, kAny, kAny, pairs});
     expect_fits(names::command_table(), ServiceDeregister{kAny, kAny});
     expect_fits(names::command_table(), ServiceRenew{kAny, kAny});
+    expect_fits(names::command_table(), ServiceUnlink{kAny});
     expect_fits(names::command_table(), ServiceList{kAny});
     expect_fits(names::command_table(), ServiceFind{kAny, kAny, kAny, true});
     expect_fits(names::command_table(), ServiceWatch{true, kAny, kAny});

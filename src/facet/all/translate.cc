@@ -5,6 +5,7 @@
 
 #include "facet/lock/requests.h"
 #include "facet/names/requests.h"
+#include "facet/script/call.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::kv {
@@ -37,7 +38,13 @@ constexpr auto kParsers = [] {
 Translation translate(const resp::CommandSpec& spec, const resp::Request& request,
                       uint16_t database, const TranslateLimits& limits) {
     Translation answer = kParsers[static_cast<size_t>(spec.id)]({spec, request, database, limits});
-    if (const auto* made = std::get_if<Translated>(&answer)) {
+    if (auto* made = std::get_if<Translated>(&answer)) {
+        // An administrator who visits an application can manage its functions, and flush its scripts.
+        if (spec.group == resp::CommandGroup::Scripting && is_application_database(database) &&
+            (limits.application == 0 ? (spec.container == resp::CommandId::Function ||
+                                        spec.id == resp::CommandId::ScriptFlush)
+                                     : limits.databases > 1))
+            made->command.flags |= kOwnScripts;
         if (has_longer(made->command.keys, limits.key_bytes_max))
             answer = too_long("key", errors::OverLimit, limits.key_bytes_max);
         else if (has_longer(made->command.values, limits.value_bytes_max))

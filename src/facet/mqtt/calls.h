@@ -232,7 +232,8 @@ struct Figures {
 // A change to a session or a feed. The reply is 1 if anything has changed, 0 if not, or an error.
 struct Change {
     // Confirm removes `count` entries of a feed, and fails unless `from` is its first entry.
-    enum class Kind : uint8_t { DeleteSession, AddFeed, DeleteFeed, Confirm, NoteTrouble };
+    // Forget deletes the retained message of the topic in `client`. It needs the level Histories.
+    enum class Kind : uint8_t { DeleteSession, AddFeed, DeleteFeed, Confirm, NoteTrouble, Forget };
     Kind kind{};
     std::string client{};
     Feed feed{};

@@ -113,6 +113,10 @@ kv::Reply apply_change(Store& store, const Change& change) {
         if (session) end_session(store, session->value);
         return kv::Reply::number(session.has_value());
     }
+    if (change.kind == Forget) {
+        forget_retained(store, change.client);
+        return kv::Reply::number(1);
+    }
     Feeds feeds = store.feeds();
     const Feed& given = change.feed;
     const auto feed = std::ranges::find(feeds.all, given.name, &Feed::name);

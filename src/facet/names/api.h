@@ -29,6 +29,11 @@ struct ServiceRenew {
     REQUEST_FIELDS(ServiceRenew, service, id)
 };
 
+struct ServiceUnlink {
+    Word name;
+    REQUEST_FIELDS(ServiceUnlink, name)
+};
+
 struct ServiceList {
     Option after{};
     REQUEST_FIELDS(ServiceList, after)

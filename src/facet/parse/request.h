@@ -46,11 +46,11 @@ struct TranslateLimits {
     // The user, for whom a flow runs its steps later.
     std::string_view user{};
     uint64_t user_serial = 0;
+    uint16_t application = 0;  // the user's database 0, if the user is an application
 
-    // Returns the database that a valid number names for a client that is in `present`. An
-    // application has one database, and calls it 0.
+    // Returns the database that a valid number names for a client that is in `present`.
     uint16_t database_named(int64_t number, uint16_t present) const {
-        return databases == 1 ? present : static_cast<uint16_t>(number);
+        return databases == 1 ? present : static_cast<uint16_t>(application ^ number);
     }
 };
 

@@ -302,8 +302,7 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
     }
 }
 
-// Whether all names in the command are keys of the client's database, or channels. Rate limits lie
-// in a keyspace that all users share.
+// Whether all names in the command are keys of the client's database, or channels.
 bool stays_in_database(const CommandSpec& spec) {
     using enum resp::CommandGroup;
     constexpr resp::CommandGroup kOnKeys[] = {Bitmap, Generic, Geo,       Hash,   HyperLogLog, Json,
@@ -314,8 +313,7 @@ bool stays_in_database(const CommandSpec& spec) {
     if (spec.by == resp::CommandClass::Message || spec.runs_script() ||
         std::ranges::count(kOthers, spec.id) > 0)
         return true;
-    return spec.by == resp::CommandClass::Keyed && spec.id != CommandId::ClThrottle &&
-           std::ranges::count(kOnKeys, spec.group) > 0;
+    return spec.by == resp::CommandClass::Keyed && std::ranges::count(kOnKeys, spec.group) > 0;
 }
 
 // Checks the command that ASTERIAS.REQUEST, FENCE or WITH wraps. These wrappers run only commands

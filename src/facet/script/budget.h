@@ -29,7 +29,8 @@ public:
 
     const Context& context;
     ScriptHost& host;
-    const TranslateLimits limits;
+    TranslateLimits limits;
+    const uint16_t scope;  // as script_scope() returns it
 
 private:
     const std::string_view activity_;

@@ -36,8 +36,12 @@ bool may_run_writing_scripts(const TranslateLimits& limits) {
     });
 }
 
-Command command_of_row(resp::CommandId id, std::vector<Bytes> values) {
-    return {.op = Op::Call, .number = resp::command_spec(id).call, .values = std::move(values)};
+Command command_of_row(resp::CommandId id, std::vector<Bytes> values, uint16_t scope = 0) {
+    return {.op = Op::Call,
+            .flags = scope ? kOwnScripts : uint16_t{0},
+            .database = scope,
+            .number = resp::command_spec(id).call,
+            .values = std::move(values)};
 }
 
 }  // namespace
@@ -90,7 +94,7 @@ Translation parse_kill(const CommandWords& asked) {
 Command ask_for_source(const Command& call) {
     using enum resp::CommandId;
     return command_of_row(named_by(call) == NamedBy::Function ? FunctionShow : ScriptShow,
-                          {Bytes::literal("show"), call.values[kScriptName]});
+                          {Bytes::literal("show"), call.values[kScriptName]}, script_scope(call));
 }
 
 Bytes attachment_of(const Reply& source) {
@@ -100,8 +104,9 @@ Bytes attachment_of(const Reply& source) {
 }
 
 Command remember_script(const Command& call) {
-    Command load = command_of_row(resp::CommandId::ScriptLoad,
-                                  {call.values[kScriptTerms], call.values[kScriptName]});
+    Command load =
+        command_of_row(resp::CommandId::ScriptLoad,
+                       {call.values[kScriptTerms], call.values[kScriptName]}, script_scope(call));
     load.number2 = kOnlyRemember;
     return load;
 }

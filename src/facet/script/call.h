@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "base/databases.h"
 #include "base/time.h"
 #include "facet/parse/request.h"
 #include "facet/script/limits.def"
@@ -55,6 +56,15 @@ inline bool kills_script(const Command& command) {
     return command.op == Op::Call &&
            (command.number == std::to_underlying(ScriptCall::ScriptKill) ||
             command.number == std::to_underlying(ScriptCall::FunctionKill));
+}
+
+// With this flag, a command uses the scripts and functions of the block of its database.
+inline constexpr uint16_t kOwnScripts = 32768;
+// Returns that block, or 0 for the scripts and functions that all other users share.
+inline uint16_t script_scope(const Command& command) {
+    for (const Command& part : command.batch)
+        if (uses_scripts(part)) return script_scope(part);
+    return command.flags & kOwnScripts ? block_of(command.database) : uint16_t{0};
 }
 
 // How a command identifies its script. named_by() requires runs_script(command).

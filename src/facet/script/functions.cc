@@ -31,7 +31,8 @@ std::expected<Library, Reply> compile_library(TimedHost& host, const Bytes& code
     auto name = TRY(name_of_library(code.view()));
     host.spend(4 * code.size());
     Library library{std::move(name), lua::sha1_hex(code.view()), 0, {}};
-    auto loaded = host.interpreter(false).load(host, {library.digest, code.view()});
+    auto loaded =
+        host.interpreter(false).load(host, {instance_of(library.digest, host.scope), code.view()});
     if (auto* error = std::get_if<Reply>(&loaded)) return std::unexpected(std::move(*error));
     library.functions = std::get<std::vector<lua::Function>>(std::move(loaded));
     if (library.functions.empty())
@@ -80,7 +81,7 @@ Reply describe_functions(const Library& library) {
 
 Reply function_delete(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);
-    Libraries libraries(run.elements, run.keyspace());
+    Libraries libraries(run.elements, run.keyspace(), script_scope(run.c.whole));
     const auto library = libraries.find(run.c.values[1].view());
     if (!library) return Reply::error("ERR Library not found");
     libraries.remove(*library);
@@ -89,7 +90,7 @@ Reply function_delete(Run& run) {
 
 Reply function_dump(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);
-    const Libraries libraries(run.elements, run.keyspace());
+    const Libraries libraries(run.elements, run.keyspace(), script_scope(run.c.whole));
     wire::Writer out;
     for (const Library& library : libraries.all()) {
         run.elements.expect(4 * library.bytes);
@@ -106,7 +107,7 @@ Reply function_flush(Run& run) {
     if (values.size() > 2) return wrong_form("flush");
     if (values.size() == 2 && !is_word(values[1], "sync") && !is_word(values[1], "async"))
         return Reply::error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
-    Libraries(run.elements, run.keyspace()).flush();
+    Libraries(run.elements, run.keyspace(), script_scope(run.c.whole)).flush();
     return Reply::ok();
 }
 
@@ -129,7 +130,7 @@ Reply function_list(Run& run) {
             return error_of("ERR Unknown argument " + excerpt_of(values[i].view()));
         }
     }
-    const Libraries libraries(run.elements, run.keyspace());
+    const Libraries libraries(run.elements, run.keyspace(), script_scope(run.c.whole));
     Reply listed = Reply::list();
     for (const Library& library : libraries.all()) {
         uint64_t steps = 0;
@@ -157,7 +158,7 @@ Reply function_load(Run& run) {
     const Bytes& code = run.c.values.back();
     const auto library = compile_library(host, code);
     if (!library) return library.error();
-    Libraries libraries(run.elements, run.keyspace());
+    Libraries libraries(run.elements, run.keyspace(), script_scope(run.c.whole));
     if (const auto old = libraries.find(library->name)) {
         if (options.empty()) return error_of("ERR Library '" + library->name + "' already exists");
         if (old->digest == library->digest) return bulk_text(library->name);
@@ -179,7 +180,7 @@ Reply function_restore(Run& run) {
     host.spend(8 * values[1].size());
     const auto codes = codes_in(values[1].view());
     if (!codes) return codes.error();
-    Libraries libraries(run.elements, run.keyspace());
+    Libraries libraries(run.elements, run.keyspace(), script_scope(run.c.whole));
     if (is_word(policy, "flush")) libraries.flush();
     // All old libraries are removed first, because a function may have moved between libraries.
     std::vector<Library> restored;
@@ -202,7 +203,7 @@ Reply function_restore(Run& run) {
 // Replies with [digest, library code, function flags].
 Reply function_show(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);
-    const Libraries libraries(run.elements, run.keyspace());
+    const Libraries libraries(run.elements, run.keyspace(), script_scope(run.c.whole));
     const auto found = libraries.find_function(run.c.values[1].view());
     const auto code = found ? libraries.code(found->library, found->digest) : std::nullopt;
     if (!code) return Reply::error(lua::kNoFunction);
@@ -215,9 +216,11 @@ Reply function_show(Run& run) {
 
 Reply function_stats(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);
-    const std::vector<Library> libraries = Libraries(run.elements, run.keyspace()).all();
+    const std::vector<Library> libraries =
+        Libraries(run.elements, run.keyspace(), script_scope(run.c.whole)).all();
     if (run.c.number2 == kAskForUse) {
-        ScriptUse use{Scripts(run.elements, run.keyspace()).used_bytes(), libraries.size()};
+        ScriptUse use{Scripts(run.elements, run.keyspace(), script_scope(run.c.whole)).used_bytes(),
+                      libraries.size()};
         for (const Library& library : libraries)
             use.libraries_bytes += library.bytes;
         return Reply::bulk(members::encode(use));

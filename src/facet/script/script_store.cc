@@ -14,6 +14,9 @@ constexpr uint64_t kRecordsOfOneBytes = 128;  // storage overhead per script or 
 constexpr char kOfScripts = 's', kOfLibraries = 'f';
 constexpr char kEntry = 'e', kText = 't', kSlot = 'r', kTotals = 'n', kFunction = 'f';
 
+// The keys of an application have this byte and its block before those two.
+constexpr char kOfApplication = 'a';
+
 // Adds a length prefix, because a script may be empty but a record may not.
 Bytes text_record(const Bytes& text) { return wire::Writer(text.size() + 8).bytes(text).take(); }
 
@@ -25,8 +28,13 @@ std::optional<Bytes> text_with_digest(const std::optional<Bytes>& record, std::s
     return text;
 }
 
-void remove_all(Layer& records, KeyspaceId keyspace, char part) {
-    const Bytes prefix = script_key(keyspace, std::string(1, part));
+std::string start_of(uint16_t scope, char part) {
+    if (scope == 0) return {part};
+    return {kOfApplication, static_cast<char>(scope >> 8), static_cast<char>(scope), part};
+}
+
+void remove_all(Layer& records, KeyspaceId keyspace, const std::string& start) {
+    const Bytes prefix = script_key(keyspace, start);
     records.remove_range(prefix, after_prefix(prefix));
 }
 
@@ -55,6 +63,12 @@ Library decode_library(const Bytes& record) {
 
 }  // namespace
 
+std::optional<std::string_view> as_shared_library(std::string_view key, uint16_t scope) {
+    const std::string start = start_of(scope, kOfLibraries);
+    if (!key.starts_with(start)) return std::nullopt;
+    return key.substr(start.size() - 1);
+}
+
 struct Scripts::Entry {
     uint8_t flags;
     Stay stay;
@@ -62,7 +76,7 @@ struct Scripts::Entry {
 };
 
 Bytes Scripts::key(char kind, std::string_view name) const {
-    return script_key(keyspace_, std::string{kOfScripts, kind}.append(name));
+    return script_key(keyspace_, (start_of(scope_, kOfScripts) + kind).append(name));
 }
 
 std::optional<Scripts::Entry> Scripts::entry(std::string_view digest) const {
@@ -118,7 +132,7 @@ bool Scripts::store(std::string_view digest, const Bytes& text, uint8_t flags, S
     return true;
 }
 
-void Scripts::flush() { remove_all(records_, keyspace_, kOfScripts); }
+void Scripts::flush() { remove_all(records_, keyspace_, start_of(scope_, kOfScripts)); }
 
 uint64_t Scripts::used_bytes() const {
     const auto totals = records_.get(key(kTotals, ""));
@@ -126,7 +140,7 @@ uint64_t Scripts::used_bytes() const {
 }
 
 Bytes Libraries::key(char kind, std::string_view name) const {
-    return script_key(keyspace_, std::string{kOfLibraries, kind}.append(name));
+    return script_key(keyspace_, (start_of(scope_, kOfLibraries) + kind).append(name));
 }
 
 std::optional<Libraries::Found> Libraries::find_function(std::string_view name) const {
@@ -193,6 +207,6 @@ void Libraries::remove(const Library& library) {
     records_.remove(key(kEntry, library.name));
 }
 
-void Libraries::flush() { remove_all(records_, keyspace_, kOfLibraries); }
+void Libraries::flush() { remove_all(records_, keyspace_, start_of(scope_, kOfLibraries)); }
 
 }  // namespace asterias::kv

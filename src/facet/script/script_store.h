@@ -11,8 +11,9 @@ namespace asterias::kv {
 
 class Scripts {
 public:
-    // `records` outlives this.
-    Scripts(Layer& records, KeyspaceId keyspace) : records_(records), keyspace_(keyspace) {}
+    // `records` outlives this. `scope` is as script_scope() returns it.
+    Scripts(Layer& records, KeyspaceId keyspace, uint16_t scope = 0)
+        : records_(records), keyspace_(keyspace), scope_(scope) {}
 
     // The flags of the script; nullopt if it is not stored.
     std::optional<uint8_t> find(std::string_view digest) const;
@@ -35,6 +36,7 @@ private:
 
     Layer& records_;
     const KeyspaceId keyspace_;
+    const uint16_t scope_;
 };
 inline constexpr std::string_view kNoRoomForScript =
     "ERR the stored scripts would exceed 268435456 bytes (stored-scripts-bytes-max); "
@@ -48,7 +50,8 @@ struct Library {
 
 class Libraries {
 public:
-    Libraries(Layer& records, KeyspaceId keyspace) : records_(records), keyspace_(keyspace) {}
+    Libraries(Layer& records, KeyspaceId keyspace, uint16_t scope = 0)
+        : records_(records), keyspace_(keyspace), scope_(scope) {}
 
     struct Found {
         std::string library, digest;
@@ -72,7 +75,18 @@ private:
 
     Layer& records_;
     const KeyspaceId keyspace_;
+    const uint16_t scope_;
 };
+
+// Returns the name of a library in an interpreter. A library has variables, so two applications
+// must not share it even if they have the same code.
+inline std::string instance_of(const std::string& digest, uint16_t scope) {
+    return scope == 0 ? digest : digest + std::to_string(scope);
+}
+
+// Takes the key of an item of Space::Scripts. If that belongs to the libraries of the scope, returns
+// the key that it would have among the shared libraries.
+std::optional<std::string_view> as_shared_library(std::string_view key, uint16_t scope);
 
 // For a command about stored scripts in a transaction on keys of another keyspace.
 inline constexpr std::string_view kStoredElsewhere =

@@ -250,6 +250,7 @@ ScriptRun::ScriptRun(const Run& run)
     if (limits.rights.empty()) return;
     const users::ScriptRights sent = users::decode_script_rights(Bytes::copy(limits.rights));
     rules.emplace(sent.selectors, rights::vocabulary(), sent.application);
+    limits.application = sent.application;
     refuses_growth_ = sent.is_over_quota;
 }
 
@@ -365,8 +366,8 @@ Reply ScriptRun::flush(const resp::CommandSpec& spec, const resp::Request& words
         (words.size() == 2 && !is_word(words[1], "sync") && !is_word(words[1], "async")))
         return Reply::error(kSyntaxError);
     if (!host.serves_all_keys) leave_group(context);
-    const bool takes_all = spec.id == CommandId::FlushAll && application() == 0;
-    return host.sequence->run({{.op = Op::Flush, .database = database, .number = takes_all}});
+    const int64_t extent = spec.id == CommandId::FlushAll ? widest_flush(database, scope != 0) : 0;
+    return host.sequence->run({{.op = Op::Flush, .database = database, .number = extent}});
 }
 
 Reply ScriptRun::publish(const resp::CommandSpec& spec, const resp::Request& words) {
@@ -464,12 +465,12 @@ Search find_source(const Run& run, TimedHost& timed) {
     if (!timed.host.stores_sources) return find_attached(run.c);
     Layer& records = timed.host.sequence->records();
     if (named_by(run.c) == NamedBy::Digest) {
-        const Scripts scripts(records, run.keyspace());
+        const Scripts scripts(records, run.keyspace(), script_scope(run.c.whole));
         const auto flags = scripts.find(name.view());
         if (!flags) return std::unexpected(Reply::error(kNoScript));
         return Found{name.str(), *flags, [=] { return scripts.text(name.view()); }};
     }
-    const Libraries libraries(records, run.keyspace());
+    const Libraries libraries(records, run.keyspace(), script_scope(run.c.whole));
     const auto found = libraries.find_function(name.view());
     if (!found) return std::unexpected(Reply::error(lua::kNoFunction));
     return Found{found->digest, found->flags,
@@ -480,7 +481,7 @@ Reply run_script(const Run& run, bool asked_to_read) {
     const CommandView& command = run.c;
     if (command.values.size() < kScriptArguments) return Reply::error(kSyntaxError);
     ScriptRun script(run);
-    const Search found = find_source(run, script);
+    Search found = find_source(run, script);
     if (!found) return found.error();
     if (asked_to_read && !(found->flags & (lua::kNoWrites | kUndeclared)))
         return Reply::error(
@@ -493,6 +494,7 @@ Reply run_script(const Run& run, bool asked_to_read) {
     const NamedBy by = named_by(command);
     const bool is_function = by == NamedBy::Function;
     script.host.has_called_function |= is_function;
+    if (is_function) found->digest = instance_of(found->digest, script.scope);
     std::optional<Bytes> text = Bytes();
     if (by == NamedBy::Text || !interpreter.has(found->digest, is_function))
         text = found->read_text();
@@ -502,7 +504,7 @@ Reply run_script(const Run& run, bool asked_to_read) {
         if (auto error = interpreter.compile(script, source)) return std::move(*error);
         // Read-only users store no scripts, because that could evict the scripts of other users.
         if (script.host.stores_sources && !script.limits.reads_only)
-            Scripts(script.host.sequence->records(), run.keyspace())
+            Scripts(script.host.sequence->records(), run.keyspace(), script_scope(run.c.whole))
                 .store(found->digest, *text, found->flags, Scripts::Stay::Run);
     }
     return interpreter.run(script, source,
@@ -521,7 +523,7 @@ Reply eval_ro(Run& run) { return run_script(run, true); }
 
 Reply script_exists(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);
-    const Scripts scripts(run.elements, run.keyspace());
+    const Scripts scripts(run.elements, run.keyspace(), script_scope(run.c.whole));
     Reply found = Reply::list();
     for (const Bytes& digest : std::span(run.c.values).subspan(1))
         found.items.push_back(Reply::number(scripts.find(lower_case(digest.view())).has_value()));
@@ -534,7 +536,7 @@ Reply script_flush(Run& run) {
     if (values.size() > 2 ||
         (values.size() == 2 && !is_word(values[1], "sync") && !is_word(values[1], "async")))
         return Reply::error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-    Scripts(run.elements, run.keyspace()).flush();
+    Scripts(run.elements, run.keyspace(), script_scope(run.c.whole)).flush();
     return Reply::ok();
 }
 
@@ -552,14 +554,16 @@ Reply script_load(Run& run) {
     const std::string digest = lua::sha1_hex(text.view());
     if (auto error = host.interpreter(false).compile(host, {digest, text.view()})) return *error;
     const auto stay = run.c.number2 == kOnlyRemember ? Scripts::Stay::Run : Scripts::Stay::Loaded;
-    const bool fits = Scripts(run.elements, run.keyspace()).store(digest, text, *flags, stay);
+    const bool fits = Scripts(run.elements, run.keyspace(), script_scope(run.c.whole))
+                          .store(digest, text, *flags, stay);
     if (!fits && stay == Scripts::Stay::Loaded) return Reply::error(kNoRoomForScript);
     return Reply::bulk(Bytes::copy(digest));
 }
 
 Reply script_show(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);
-    auto text = Scripts(run.elements, run.keyspace()).text(lower_case(run.c.values[1].view()));
+    auto text = Scripts(run.elements, run.keyspace(), script_scope(run.c.whole))
+                    .text(lower_case(run.c.values[1].view()));
     return text ? Reply::bulk(std::move(*text)) : Reply::error(kNoScript);
 }
 

@@ -6,6 +6,7 @@
 #include "core/catalogue/pause.h"
 #include "core/site/phase.h"
 #include "core/store/evaluation.h"
+#include "core/store/span.h"
 #include "facet/ap/cell.h"
 #include "facet/ap/rules.h"
 #include "service/ap/exchange.h"
@@ -367,8 +368,13 @@ port::Task<Reply> run_on_all_keys(Links& links, ViewPtr view, kv::Command comman
         if (flushes) {
             for (const RingCopy& copy : placement.ring().copies)
                 if (!is_among(copies, &copy) && links.can_reach(&copy)) copies.push_back(&copy);
-            co_return co_await flush_copies(links, std::move(copies),
-                                            command.number ? kCopyDatabase : command.database);
+            const auto databases = kv::flushed_databases(command.database, command.number);
+            for (const auto database : databases) {
+                Reply reply =
+                    co_await flush_copies(links, copies, database.value_or(kCopyDatabase));
+                if (reply.kind == Reply::Kind::Error || database == databases.back())
+                    co_return reply;
+            }
         }
         const auto heard = co_await links.ask_plainly(copies, command, deadline);
         const auto failed = std::ranges::find(heard, Reply::Kind::Error,

@@ -42,6 +42,23 @@ public:
     std::string id() const override { return moment_->id(); }
     std::string title() const override { return moment_->title(); }
     std::vector<std::string> notes() const override { return moment_->replayed().notes; }
+    Result<users::Table> users() override {
+        return users::decode_table(TRY(moment_->identity()).users);
+    }
+    Result<> read_keys(const TakeKeys& take) override {
+        const restore::Replayed& replayed = moment_->replayed();
+        for (const catalogue::Keyspace* k : restore::keyspaces_of(replayed.catalogue)) {
+            if (k->facet() != kv::Facet::None) continue;
+            if (TRY(was_being_restored(moment_->view(), replayed, *k)))
+                return lacks(*this, k->name);
+            const auto pass = [&](const kv::Item& item) {
+                return take(item, !k->ring.copies.empty());
+            };
+            TRY(read_items(moment_->view(), replayed, *k, pass));
+        }
+        return {};
+    }
+    const stream::Moment* moment() const override { return &moment_->replayed().moment; }
 
 private:
     const std::unique_ptr<RebuiltMoment> moment_;
@@ -58,7 +75,8 @@ public:
         restore::EngineWriter writer(scratch_->engine(), sleep_blocking);
         writer.clear();
         for (const archive::Keyspace& keyspace : items_->manifest().keyspaces)
-            if (selection.has(keyspace.name)) TRY(load(keyspace, selection, writer));
+            if (keyspace.name.starts_with('@') && selection.has(keyspace.name))
+                TRY(load(keyspace, selection, writer));
         TRY(run_blocking(writer.flush()));
         view_ = scratch_->engine().snapshot();
         return {};
@@ -71,6 +89,22 @@ public:
     std::string id() const override { return items_->manifest().id; }
     std::string title() const override { return items_->title(); }
     std::vector<std::string> notes() const override { return {}; }
+    Result<users::Table> users() override {
+        return users::decode_table(items_->manifest().identity.users);
+    }
+    Result<> read_keys(const TakeKeys& take) override {
+        for (const std::string& name : items_->manifest().left_out)
+            if (!name.starts_with('@')) return lacks(*this, name);
+        for (const archive::Keyspace& keyspace : items_->manifest().keyspaces) {
+            const auto pass = [&](const ItemSource::Items& items) -> Result<> {
+                for (const kv::Item& item : items)
+                    TRY(take(item, keyspace.is_ring()));
+                return {};
+            };
+            if (!keyspace.name.starts_with('@')) TRY(items_->read(keyspace, pass, {}));
+        }
+        return {};
+    }
 
 private:
     static std::string prefix_of(const std::string& keyspace) { return "e" + keyspace + "/"; }

@@ -3,9 +3,12 @@
 // those of RecordSource and Link. Threading: one thread.
 #pragma once
 
+#include "core/store/items.h"
+#include "core/users/users.h"
 #include "service/restore/replayer.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/restore/options.h"
+#include "tool/transfer/transfer_file.h"
 #include "tool/transfer/transfer_link.h"
 #include "wire/members.h"
 
@@ -70,6 +73,14 @@ public:
     virtual std::string id() const = 0;
     virtual std::string title() const = 0;  // as in ItemSource
     virtual std::vector<std::string> notes() const = 0;
+
+    // The rest serves the restore of an application.
+    virtual Result<users::Table> users() = 0;
+    // Passes the items of all keyspaces that are no facet's. Requires: those are selected.
+    using TakeKeys = std::function<Result<>(const kv::Item&, bool is_of_ring)>;
+    virtual Result<> read_keys(const TakeKeys& take) = 0;
+    // Null for a backup that was made by hand.
+    virtual const stream::Moment* moment() const { return nullptr; }
 };
 
 // Opens the backup or the moment that the options name.
@@ -83,6 +94,7 @@ namespace asterias::app {
 // Requires: options.names_one_thing(). Returns kCheckFailed if the backup lacks the thing, or if
 // files or records were left out.
 Result<int> restore_one_thing(const RestoreOptions& options, const Caller& caller);
+Result<int> restore_application(const RestoreOptions& options, const Caller& caller);
 
 namespace fetch {
 
@@ -91,6 +103,17 @@ struct Job {
     Link& link;
     std::string name, as;     // in the backup, and in the cluster
     bool is_dry_run = false;  // ends before the first write
+
+    // The rest serves the restore of an application, which loads all its records at once.
+    bool is_loaded = false;
+    bool only_defines = false;  // creates a queue without its messages
+    // Returns the name of a consumer group in the cluster, or an empty text to leave it out.
+    std::function<std::string(const std::string&)> group_named{};
+    const std::set<std::string>* kept_paths = nullptr;
+
+    Result<> load(const restore::Selection& selection) const {
+        return is_loaded ? Result<>() : source.load(selection);
+    }
 };
 
 struct FetchOutcome {
@@ -103,6 +126,21 @@ struct FetchOutcome {
 Result<FetchOutcome> fetch_files(const Job& job);
 Result<FetchOutcome> fetch_queue(const Job& job);
 Result<FetchOutcome> fetch_topic(const Job& job);
+
+// These take virtual hosts as `name` and `as`, and require a loaded source.
+// Returns the number of messages in delayed exchanges, which cannot be restored.
+Result<uint64_t> count_undelivered(const Job& job);
+// Restores the policies, exchanges, queues and bindings. Requires: the virtual host is empty.
+Result<FetchOutcome> fetch_virtual_host(const Job& job);
+
+// The keys and functions of an application as an RDB file, with its own numbers of databases.
+struct SavedKeys {
+    TransferFile file;
+    uint64_t count = 0;
+    uint64_t of_rings = 0;  // collections in the mode ap, which no import can write
+};
+Result<SavedKeys> save_keys(RecordSource& source, const users::Application& application,
+                            const RestoreOptions& options);
 
 // The error for a name that the source lacks. `kind` is a word such as "queue".
 std::unexpected<Error> not_saved(const Job& job, std::string_view kind);

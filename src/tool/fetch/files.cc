@@ -51,7 +51,7 @@ public:
         : job_(job), bucket_(job.name.substr(0, job.name.find('/'))) {}
 
     Result<FetchOutcome> run() {
-        TRY(job_.source.load({[](std::string_view name) { return name == "@files"; }}));
+        TRY(job_.load({[](std::string_view name) { return name == "@files"; }}));
         const auto saved_bucket = TRY(find_bucket());
         if (!saved_bucket) return not_saved({job_.source, job_.link, bucket_, ""}, "bucket");
         std::set<std::string, std::less<>> blobs;
@@ -65,7 +65,7 @@ public:
         }));
         if (files == 0 && job_.name != bucket_ + "/") return not_saved(job_, "file");
         if (!blobs.empty())
-            TRY(job_.source.load(
+            TRY(job_.load(
                 {[](std::string_view name) { return catalogue::unit_of(name) == "@files"; },
                  std::move(blobs)}));
         if (job_.is_dry_run) {
@@ -148,6 +148,10 @@ private:
     }
 
     Result<> copy(const SavedFile& saved) {
+        if (job_.kept_paths && job_.kept_paths->contains(saved.path)) {
+            note_restored(saved.name.entry);
+            return {};
+        }
         if (file::envelope_header(saved.manifest.headers)) {
             left_out_[Obstacle::Encrypted].push_back(saved.path);
             return {};

@@ -2,5 +2,6 @@ module(COLD
        DEPS base wire wire/errors wire/json port proto/amqp proto/records core/store core/catalogue
             core/restore facet/chunk facet/consumer facet/file facet/file_commands facet/queue
             facet/topic facet/topic_commands service/restore client client/console tool/archive
-            tool/backup tool/kafka tool/restore tool/transfer
+            tool/backup tool/kafka tool/restore tool/transfer core/stream core/users facet/rdb
+            facet/script proto/http tool/rdb tool/sql wire/admin wire/rdb
        HEAVY fmt::fmt)

@@ -51,8 +51,9 @@ public:
     explicit QueueFetch(const Job& job) : job_(job) {}
 
     Result<FetchOutcome> run() {
-        const bool exists = TRY(check_target());
-        TRY(job_.source.load(
+        // In the restore of an application, dead letters of its other queues may come first.
+        const bool exists = job_.is_loaded ? !job_.only_defines : TRY(check_target());
+        TRY(job_.load(
             {[](std::string_view name) { return catalogue::unit_of(name) == "@queues"; }}));
         const Records owner = TRY(job_.source.records_of(kv::Facet::Queues));
         const auto id = TRY(owner.get_as<queue::Number>(key_of(Kind::QueueName, job_.name)));
@@ -63,8 +64,9 @@ public:
         const Records home = TRY(job_.source.records_of(queue::facet_of(saved.home)));
         if (job_.is_dry_run) return FetchOutcome();
         if (!exists) TRY(create(saved));
+        if (job_.only_defines) return FetchOutcome();
         if (auto copied = copy_messages(home, id->value); !copied) {
-            if (outcome_.count > 0)
+            if (outcome_.count > 0 && !job_.is_loaded)
                 copied.error().context +=
                     "\nThe queue has only a part of its messages. Purge it "
                     "before you repeat the command.";

@@ -52,22 +52,21 @@ public:
     explicit TopicFetch(const Job& job) : job_(job) {}
 
     Result<FetchOutcome> run() {
-        TRY(job_.source.load({[](std::string_view name) { return name == "@topics"; }}));
+        TRY(job_.load({[](std::string_view name) { return name == "@topics"; }}));
         const auto listed = TRY(find_topic());
         if (!listed) return not_saved(job_, "topic");
         saved_ = listed->topic;
         origin_ = "restore " + job_.source.id() + " " + std::to_string(saved_.id);
         TRY(check_target());
-        TRY(job_.source.load(
-            {[](std::string_view name) { return catalogue::unit_of(name) == "@topics"; },
-             {{kv::key_of(topic::Table::Small, saved_.id),
-               kv::key_of(topic::Table::Batch, saved_.id)}}}));
+        TRY(job_.load({[](std::string_view name) { return catalogue::unit_of(name) == "@topics"; },
+                       {{kv::key_of(topic::Table::Small, saved_.id),
+                         kv::key_of(topic::Table::Batch, saved_.id)}}}));
         TRY(read_decisions());
         if (job_.is_dry_run) return FetchOutcome();
         TRY(define());
         for (int32_t index = 0; index < saved_.partitions; ++index)
             TRY(copy_partition(index));
-        if (job_.as == job_.name) TRY(copy_offsets());
+        if (job_.as == job_.name || job_.group_named) TRY(copy_offsets());
         constexpr size_t kBatchesNamed = 5;
         if (!outcome_.left_out.empty())
             outcome_.notes.push_back("the backup lacks the " +
@@ -236,9 +235,12 @@ private:
                 record.committed->topic_id != saved_.id || record.committed->offset < 0)
                 return Result<>();
             const std::string index = std::to_string(partition.index) + ":";
+            std::string group(consumer::first_name_in(key));
+            if (job_.group_named) group = job_.group_named(group);
+            if (group.empty()) return Result<>();
             commits.push_back(
                 api::TopicCommit{.topic = job_.as,
-                                 .group = consumer::first_name_in(key),
+                                 .group = group,
                                  .cursor = index + std::to_string(record.committed->offset),
                                  .if_ = index + "-1",
                                  .metadata = record.committed->metadata});

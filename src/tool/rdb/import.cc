@@ -498,6 +498,19 @@ Result<int> import_fetched(std::span<const NamedFile> files, Link& link,
     return import_opened(files, link, options, caller, scratch_file);
 }
 
+Result<std::vector<std::string>> import_quietly(const TransferFile& file, Link& link,
+                                                bool is_trial) {
+    auto scratch = TRY(scratch_file());
+    Ledger ledger(std::move(scratch), "");
+    const auto mode = is_trial ? Import::Mode::Trial : Import::Mode::Write;
+    TRY(Import(file, link, ledger, {mode, true, file.size(), false}).run({}));
+    std::vector<std::string> left_out;
+    TRY(ledger.for_each([&left_out](const Problem& one) {
+        left_out.push_back((one.database ? "the key " + shown(one.key) + ": " : "") + one.reason);
+    }));
+    return left_out;
+}
+
 int run_import(const TransferOptions& options) {
     const Caller caller{"import", "--node", options.json};
     const auto code = import_file(options, caller);

@@ -32,6 +32,11 @@ struct NamedFile {
 Result<int> import_fetched(std::span<const NamedFile> files, Link& link,
                            const TransferOptions& options, const Caller& caller);
 
+// Writes the keys and libraries of a whole file over those of the cluster, and prints nothing. A
+// trial writes nothing. Returns a sentence for each thing that is left out.
+Result<std::vector<std::string>> import_quietly(const TransferFile& file, Link& link,
+                                                bool is_trial);
+
 // One value of a file on its way into a cluster. Clients never see a part of it.
 //
 // A small value becomes one command, which the caller sends with those of other keys. A large one

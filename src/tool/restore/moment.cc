@@ -98,7 +98,7 @@ public:
                      static_cast<uint64_t>(replayed.moment.label_ms), known.settings};
         if (era_of(known) > manifest_.began_ms) manifest_.era = era_of(known);
         notes_ = replayed.notes;
-        TRY(read_identity());
+        manifest_.identity = TRY(moment_->identity());
         secrets::Gaps gaps;
         for (const catalogue::Keyspace* keyspace : restore::keyspaces_of(known)) {
             const bool is_selected = selection.has(keyspace->name);
@@ -148,18 +148,6 @@ public:
     }
 
 private:
-    Result<> read_identity() {
-        const restore::Replayed& replayed = moment_->replayed();
-        manifest_.identity = TRY(trust::decode_identity(replayed.identity));
-        const auto read = [this](const std::string& name) -> Result<std::optional<Bytes>> {
-            const Bytes key = kv::data_key(catalogue::kSystemKeyspace, 0, name);
-            const auto stored = TRY(moment_->view().get(key.view()));
-            if (!stored) return std::nullopt;
-            return TRY(kv::decode_record(*stored)).value;
-        };
-        return add_users(manifest_.identity, replayed.catalogue, read);
-    }
-
     Result<> measure(const catalogue::Keyspace& keyspace, archive::Keyspace& saved,
                      secrets::Gaps& gaps) {
         const restore::Replayed& replayed = moment_->replayed();
@@ -282,6 +270,18 @@ Result<std::unique_ptr<RebuiltMoment>> RebuiltMoment::open(BackupDirectory& dire
     self->wish_ = TRY(wish_of(options));
     self->lacks_zone_ = sql::lacks_zone(options.to);
     return self;
+}
+
+Result<trust::Identity> RebuiltMoment::identity() {
+    trust::Identity saved = TRY(trust::decode_identity(replayed_.identity));
+    const auto read = [this](const std::string& name) -> Result<std::optional<Bytes>> {
+        const Bytes key = kv::data_key(catalogue::kSystemKeyspace, 0, name);
+        const auto stored = TRY(view_->get(key.view()));
+        if (!stored) return std::nullopt;
+        return TRY(kv::decode_record(*stored)).value;
+    };
+    TRY(add_users(saved, replayed_.catalogue, read));
+    return saved;
 }
 
 Result<> RebuiltMoment::rebuild(const restore::Selection& selection) {

@@ -4,6 +4,7 @@
 
 #include <sys/types.h>
 
+#include "core/trust/identity.h"
 #include "runtime/epoll/system.h"
 #include "service/restore/replayer.h"
 #include "tool/backup/backup_stream.h"
@@ -66,6 +67,7 @@ public:
     // The following require that rebuild() has succeeded.
     const restore::Replayed& replayed() const { return replayed_; }
     port::EngineSnapshot& view() { return *view_; }
+    Result<trust::Identity> identity();  // with all users
     std::string id() const { return restore::text_of_label(replayed_.moment.label_ms); }
     std::string title() const { return "the moment " + id(); }
 

@@ -19,8 +19,8 @@ struct RestoreOptions : BackupOptions {
     std::chrono::system_clock::time_point began = std::chrono::system_clock::now();
     bool inexact = false;
     std::string keyspace, as;
-    std::string file, bucket, queue, topic;  // at most one of these, and then no keyspace
-    bool cancel = false;
+    std::string file, bucket, queue, topic, app;  // at most one of these, and then no keyspace
+    bool cancel = false, is_confirmed = false;
     bool paused = false, release = false;
     bool is_drill = false;
     bool with_applications = false;
@@ -30,7 +30,7 @@ struct RestoreOptions : BackupOptions {
     // Opens a new engine in a directory that does not exist yet.
     std::function<Result<std::unique_ptr<port::Engine>>(const std::string&)> open_engine;
 
-    bool names_one_thing() const { return !(file + bucket + queue + topic).empty(); }
+    bool names_one_thing() const { return !(file + bucket + queue + topic + app).empty(); }
     bool is_renamed() const { return !as.empty() && as != keyspace; }
 };
 

@@ -42,18 +42,6 @@ SqlOutcome<std::map<uint64_t, uint64_t>> room_of_nodes(Site& site, const std::st
     return room;
 }
 
-SqlOutcome<std::vector<std::string>> bookmarks_of(Site& site, const std::string& server) {
-    std::vector<std::string> queues;
-    for (;;) {
-        api::QueueList command{.prefix = prefix_of(server) + "outbox/"};
-        if (!queues.empty()) command.after = queues.back();
-        const resp::Value page = TRY(site.ask(command));
-        if (page.items.empty()) return queues;
-        for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(page))
-            queues.push_back(queue.name.str());
-    }
-}
-
 // The stopped relay may still hold a lease on the bookmark.
 Result<> save_bookmark(Site& site, const std::string& server, const std::string& queue) {
     const resp::Value taken =
@@ -68,6 +56,18 @@ Result<> save_bookmark(Site& site, const std::string& server, const std::string&
 }
 
 }  // namespace
+
+SqlOutcome<std::vector<std::string>> bookmarks_of(Site& site, const std::string& server) {
+    std::vector<std::string> queues;
+    for (;;) {
+        api::QueueList command{.prefix = prefix_of(server) + "outbox/"};
+        if (!queues.empty()) command.after = queues.back();
+        const resp::Value page = TRY(site.ask(command));
+        if (page.items.empty()) return queues;
+        for (const api::QueueRow& queue : kv::rows_from_reply<api::QueueRow>(page))
+            queues.push_back(queue.name.str());
+    }
+}
 
 bool is_whole(const Server& server) {
     return server.find(Role::Primary) && server.missing_copies() == 0 &&

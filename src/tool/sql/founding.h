@@ -57,4 +57,9 @@ SqlOutcome<> begin_generation(Site& site, Server& server, uint64_t former);
 SqlOutcome<> finish_generation(Site& site, const std::string& server,
                                std::vector<std::string> former);
 
+// Creates a server, and waits for all its replicas.
+SqlOutcome<Server> found_server(Site& site, Server server, const Origin& origin);
+// Returns the queues in which the outboxes of a server note their progress.
+SqlOutcome<std::vector<std::string>> bookmarks_of(Site& site, const std::string& server);
+
 }  // namespace asterias::sql

@@ -75,28 +75,6 @@ SqlOutcome<> take_name(Site& site, const Server& server) {
     return taken;
 }
 
-SqlOutcome<Server> found_server(Site& site, Server server, const Origin& origin) {
-    const std::string name = server.name;
-    server.settings.insert(kUsualSettings.begin(), kUsualSettings.end());
-    server.settings["generation"] = std::to_string(now_ms());
-    TRY(try_programs(site, name));
-    TRY(expect_free_names(site, name));
-    const uint64_t node = TRY(plan_copies(site, server));
-    TRY(take_name(site, server));
-    auto started = start_first_copy(site, server, node, origin);
-    if (started) started = await_primary(site, name, origin.patience());
-    if (!started) {
-        if (started.error() == app::kRefused) std::ignore = remove_server(site, server);
-        return std::unexpected(started.error());
-    }
-    TRY(set_rules(site, name, own_keys_of(name)));
-    if (site.application && site.application->on_created) site.application->on_created();
-    const auto whole = await_whole(site, name, origin.patience());
-    if (whole) return whole;
-    site.caller.tell("the server exists. When that is fixed, run asterias sql password " + name);
-    return std::unexpected(whole.error());
-}
-
 SqlOutcome<Origin> find_origin(Site& site, const Options& options) {
     const WallTime at =
         options.at ? TRY(site.checked(read_time(*options.at))) : WallTime{INT64_MAX};
@@ -147,6 +125,28 @@ SqlOutcome<> restart_copy(Site& site, const Server& server, const Login& login, 
 }
 
 }  // namespace
+
+SqlOutcome<Server> found_server(Site& site, Server server, const Origin& origin) {
+    const std::string name = server.name;
+    server.settings.insert(kUsualSettings.begin(), kUsualSettings.end());
+    server.settings["generation"] = std::to_string(now_ms());
+    TRY(try_programs(site, name));
+    TRY(expect_free_names(site, name));
+    const uint64_t node = TRY(plan_copies(site, server));
+    TRY(take_name(site, server));
+    auto started = start_first_copy(site, server, node, origin);
+    if (started) started = await_primary(site, name, origin.patience());
+    if (!started) {
+        if (started.error() == app::kRefused) std::ignore = remove_server(site, server);
+        return std::unexpected(started.error());
+    }
+    TRY(set_rules(site, name, own_keys_of(name)));
+    if (site.application && site.application->on_created) site.application->on_created();
+    const auto whole = await_whole(site, name, origin.patience());
+    if (whole) return whole;
+    site.caller.tell("the server exists. When that is fixed, run asterias sql password " + name);
+    return std::unexpected(whole.error());
+}
 
 SqlOutcome<> check_creation(Site& site, const Options& options) {
     TRY(expect_unpaused(site));

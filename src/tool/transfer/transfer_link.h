@@ -7,6 +7,7 @@
 
 #include <map>
 
+#include "base/databases.h"
 #include "tool/transfer/transfer.h"
 
 namespace asterias::app {
@@ -32,7 +33,12 @@ public:
     // Returns a link for another thread, which tries each command once and prints nothing.
     Link impatient_twin() const { return {doors_, std::nullopt, caller_, 0}; }
     // Selects the database for the commands that follow.
-    void select(uint64_t database) { database_ = database; }
+    void select(uint64_t database) { database_ = application_ ^ database; }
+    // Lets select() name the 16 databases of the application that has this database 0.
+    void visit(uint16_t application) {
+        database_ = application_ = application;
+        cluster_.databases = kApplicationDatabases;
+    }
 
     // Sends commands that are safe to repeat in any order. They form groups of `width`, such as
     // transactions. Returns the last reply of each group, which may be a permanent error. EXECABORT
@@ -59,7 +65,7 @@ private:
     const std::chrono::duration<double> timeout_;
     Cluster cluster_;
     std::chrono::steady_clock::time_point opened_;
-    uint64_t database_ = 0, selected_ = 0, connections_lost_ = 0;
+    uint64_t application_ = 0, database_ = 0, selected_ = 0, connections_lost_ = 0;
     std::string client_id_;
     uint64_t sequence_ = 0;
 };
@@ -68,7 +74,7 @@ private:
 std::map<uint64_t, uint64_t> databases_in(std::string_view info, std::string_view field = ":keys=");
 // Fails with Conflict if a database beyond the node's setting `databases` has keys.
 Result<> check_all_databases_served(Link& link);
-// Only an application itself can select its database, and it sees no other one.
+// An application sees no other one.
 Result<bool> sees_keys_of_applications(Link& link);
 
 // Returns a Conflict error with the text of the error reply.

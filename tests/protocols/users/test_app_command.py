@@ -13,6 +13,7 @@ import _mqtt
 import _s3
 import pika
 import pytest
+from _applications import KINDS, App
 from _cli import REFUSED, USAGE
 from _cluster import Cluster
 from _http import Http, basic
@@ -22,55 +23,6 @@ from _users import add_user, close, http_as, logged_in, operate, order, password
 from kafka.protocol import commit
 
 pytestmark = pytest.mark.together
-
-KINDS = "key", "queue", "topic", "file"
-
-
-class App:
-    def __init__(self, node, name, *options):
-        self.node, self.name = node, name
-        self.variables = order(node, "app", "create", name, *options)["variables"]
-        self.password = urllib.parse.urlsplit(self.variables["REDIS_URL"]).password
-        key = self.variables["AWS_ACCESS_KEY_ID"], self.variables["AWS_SECRET_ACCESS_KEY"]
-        self.s3 = _s3.client(node, key, attempts=1)
-        self.redis = self.connect()
-
-    def connect(self):
-        client = self.node.resp_client()
-        assert client.call("AUTH", self.name, self.password) == "OK"
-        return client
-
-    def amqp(self):
-        return pika.BlockingConnection(pika.URLParameters(self.variables["AMQP_URL"]))
-
-    @contextlib.contextmanager
-    def kafka(self):
-        with _kafka.Wire(self.node) as wire:
-            assert wire.log_in(self.name, self.variables["KAFKA_SASL_PASSWORD"]) == 0
-            yield wire
-
-    def script(self, text):
-        return attempt(self.redis, "EVAL", text, 0)
-
-    def row(self):
-        return order(self.node, "app", "list", self.name)["applications"][0]
-
-    def fill(self, size):
-        """Stores `size` bytes of each kind, and waits until they are measured."""
-        data = size * b"x"
-        self.redis.call("SET", "large", data)
-        self.redis.call("QUEUE.PUT", f"@{self.name}/jobs", data)
-        self.redis.call("EXCHANGE.CREATE", f"@{self.name}/events", "fanout")
-        with self.kafka() as wire:
-            topic = wire.create(name=self.variables["KAFKA_TOPIC_PREFIX"] + "log")
-            poll(lambda: wire.produce(topic, _kafka.batch(data))[0] == 0, PATIENCE, "a record")
-        self.s3.put_object(Bucket=self.variables["S3_BUCKET"], Key="a/b", Body=data)
-
-        def measured():
-            row = self.row()
-            return all(row.get(f"{kind}_bytes", 0) >= size for kind in KINDS) and row
-
-        return poll(measured, PATIENCE, "the sizes")
 
 
 @pytest.fixture(scope="module")
@@ -130,14 +82,14 @@ def test_the_same_key_has_a_value_for_each_application(shop, blog, root):
     keyspace = blog.redis.call("INFO", "keyspace").decode()
     assert keyspace.count("db") == 1 and f"db0:keys={blog.redis.call('DBSIZE')}," in keyspace
     web = Http(shop.node, authorization=basic("shop", shop.password))
-    for target, status in ("/v1/kv/secret", 200), ("/v1/kv/secret?db=1", 400):
+    for target, status in ("/v1/kv/secret", 200), ("/v1/kv/secret?db=16", 400):
         assert web.ask("GET", target).status == status
 
 
 def test_no_number_leads_to_another_database(shop, blog, root):
     root.call("SET", "place", "root")
     blog.redis.call("SET", "place", "blog")
-    for number in 1, shop.row()["database"]:
+    for number in 16, shop.row()["database"]:
         for words in ("SELECT", number), ("MOVE", "place", number):
             assert "out of range" in refusal(blog.redis, *words)
         assert "out of range" in refusal(blog.redis, "COPY", "place", "copy", "DB", number)
@@ -162,7 +114,9 @@ def test_a_flush_deletes_only_the_own_keys(shop, blog, root, commands):
     clients = blog.redis, shop.redis, root
     for client in clients:
         client.call("SET", "kept", "1")
+    blog.redis.call("COPY", "kept", "kept", "DB", 15)
     pipeline(blog.redis, *commands)
+    assert (b"db15:" in blog.redis.call("INFO", "keyspace")) == (commands == [["FLUSHDB"]])
     assert [client.call("EXISTS", "kept") for client in clients] == [0, 1, 1]
 
 
@@ -177,8 +131,8 @@ def test_tracking_names_only_the_own_keys(shop, blog):
 
 
 def test_what_all_users_share_is_refused(blog):
-    lines = """FUNCTION LIST; FCALL f 0; SCRIPT FLUSH; SCRIPT KILL; MONITOR; CLIENT LIST
-        ; SLOWLOG GET; ASTERIAS.FEED PREFIX a; ASTERIAS.KEYS default 1 a z; CL.THROTTLE a 1 1 1
+    lines = """MONITOR; CLIENT PAUSE 1; CONFIG SET notify-keyspace-events KA script-timeout 1h
+        ; SLOWLOG GET; ASTERIAS.FEED PREFIX a; ASTERIAS.KEYS default 1 a z
         ; LEASE.GRANT 1000; QUEUE.PUT jobs a; QUEUE.TAKE @shop/jobs; TOPIC.LIST
         ; TOPIC.READ shop.log; FILE.GET shop/a; ACL SETUSER blog database=0"""
     for line in lines.split(";"):

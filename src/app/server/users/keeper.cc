@@ -24,13 +24,16 @@ constexpr const char* kNoAclFile =
     "itself. Set aclfile, or run: asterias user import FILE";
 
 Result<users::Table> checked_change(const users::Table& before, const users::Change& change,
-                                    const users::Surroundings& around) {
+                                    const users::Surroundings& around, kv::Level level) {
     users::Table after = TRY(users::changed(before, change, around));
     Result<void> valid;
     after.users.for_each_difference(
-        before.users,
-        [&valid](const std::string& name, const users::User*, const users::User* now) {
+        before.users, [&](const std::string& name, const users::User*, const users::User* now) {
             if (valid && now) valid = rights::check_permissions(name, *now);
+            if (now && now->application.needs_histories() && level < kv::Level::Histories)
+                valid = fail(Errc::Conflict,
+                             "this cluster was upgraded, and the earlier version cannot read these "
+                             "settings of an application. Run asterias upgrade finalize first");
         });
     TRY(valid);
     return after;
@@ -330,7 +333,8 @@ port::Task<Result<std::optional<UserKeeper::Stored>>> UserKeeper::try_to_store(
     Stored stored;
     bool adds_users = false;
     const auto write = [&]() -> Result<users::Written> {
-        const users::Table after = TRY(checked_change(before->table, change, around));
+        const users::Table after =
+            TRY(checked_change(before->table, change, around, recorded.catalogue.level));
         const size_t had = before->table.users.size();
         stored.removed = had - std::min(had, after.users.size());
         adds_users = after.users.size() > had;

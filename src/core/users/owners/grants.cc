@@ -5,6 +5,7 @@
 #include "base/databases.h"
 #include "core/users/application.h"
 #include "core/users/kafka.h"
+#include "core/users/owners/claims.h"
 #include "core/users/rules.h"
 
 namespace asterias::users {
@@ -12,15 +13,20 @@ namespace {
 
 class Revocation {
 public:
-    Revocation(const std::string& application, uint16_t database)
-        : topics_(topic_prefix_of(application)),
-          files_(application + "/"),
-          queues_("@" + files_),
-          channels_(channel_prefix(database)) {}
+    Revocation(const std::string& name, const Application& application)
+        : name_(name),
+          claims_(claims_of(name, application)),
+          channels_(channel_prefix(application.database)) {}
 
     void apply(std::set<Acl>& acls) {
         std::erase_if(acls, [this](const Acl& acl) {
-            return !acl.denies && acl.name.starts_with(topics_) && note("acl", describe(acl));
+            const auto covers = [&acl](const Claim& claim) {
+                return claim.kind == Claim::Kind::Topic && claim.has(acl.name) &&
+                       (claim.is_prefix || !acl.is_prefix);
+            };
+            return !acl.denies && acl.user != name_ && acl.name != kEvery &&
+                   acl.resource != Resource::Cluster && std::ranges::any_of(claims_, covers) &&
+                   note("acl", describe(acl));
         });
     }
 
@@ -60,21 +66,29 @@ public:
 private:
     bool is_inside(std::string glob) const {
         std::erase(glob, '\\');
-        return glob.starts_with(topics_) || glob.starts_with(files_) || glob.starts_with(queues_);
+        // A pattern below a further prefix, such as `orders`, may as well be meant for keys.
+        return glob.starts_with(topic_prefix_of(name_)) ||
+               std::ranges::any_of(claims_, [&glob](const Claim& claim) {
+                   const std::string stem = stem_of(claim);
+                   return claim.kind <= Claim::Kind::Vhost && !stem.empty() &&
+                          glob.starts_with(stem);
+               });
     }
     bool note(const std::string& holder, const std::string& rule) {
         revoked.push_back(holder + " " + rule);
         return true;
     }
 
-    const std::string topics_, files_, queues_, channels_;
+    const std::string name_;
+    const std::vector<Claim> claims_;
+    const std::string channels_;
 };
 
 }  // namespace
 
 std::vector<std::string> revoke_grants(Table& table, const std::string& application,
-                                       uint16_t database) {
-    Revocation revocation(application, database);
+                                       const Application& described) {
+    Revocation revocation(application, described);
     revocation.apply(table.acls);
     for (auto& [name, selectors] : table.roles)
         revocation.apply("role " + name, selectors);

@@ -13,7 +13,7 @@ inline constexpr std::string_view kWithGrants = "with-grants";
 
 // Returns each revoked grant in the words of an ACL file. No user gains a right by this.
 std::vector<std::string> revoke_grants(Table& table, const std::string& application,
-                                       uint16_t database);
+                                       const Application& described);
 // Returns the rule that adds the pattern.
 std::string describe(const Pattern& pattern);
 

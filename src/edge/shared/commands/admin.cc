@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/ascii.h"
 #include "base/glob.h"
 #include "edge/shared/cluster/cluster_command.h"
 #include "edge/shared/cluster/wait_command.h"
@@ -80,6 +81,13 @@ void fill_in_limit(const About& about, Parameters::Value& parameter) {
     if (parameter.name == "maxmemory-policy") parameter.value = process.eviction_policy();
 }
 
+void fill_in_own(const Client& client, Parameters::Value& parameter) {
+    const std::string& events = client.user.account->user.application.events;
+    if (parameter.name == "databases")
+        parameter.value = std::to_string(client.gateway.databases_of(client.user));
+    if (parameter.name == "notify-keyspace-events" && !events.empty()) parameter.value = events;
+}
+
 kv::Reply get_config(const Client& client, const resp::Request& request) {
     const Gateway& gateway = client.gateway;
     std::vector<Glob> patterns;
@@ -93,8 +101,7 @@ kv::Reply get_config(const Client& client, const resp::Request& request) {
             for (size_t i = 0; i < patterns.size(); ++i) {
                 if (!patterns[i].matches(parameter.name)) continue;
                 fill_in_limit(gateway.about, parameter);
-                if (parameter.name == "databases" && client.user.application() != 0)
-                    parameter.value = "1";
+                if (client.user.application() != 0) fill_in_own(client, parameter);
                 // Like Redis, return the name as the client wrote it.
                 if (is(request[i + 2], parameter.name)) parameter.name = request[i + 2].str();
                 found.items.push_back(bulk_of(parameter.name));
@@ -104,12 +111,27 @@ kv::Reply get_config(const Client& client, const resp::Request& request) {
     return found;
 }
 
+// A user with all rights may select the stored database of an application, as a restore does.
+// That does not work in a transaction.
+bool may_visit(const Client& client, const Bytes& number) {
+    const auto database = to_number<uint16_t>(number.view()).value_or(0);
+    if (!is_application_database(database) || client.user.restrictions() ||
+        client.user.reads_only || client.last_command != &resp::command_spec(CommandId::Select))
+        return false;
+    const DirectoryPtr known = client.logins().directory();
+    return known && std::ranges::any_of(known->applications(), [database](const auto& one) {
+               return User{.name = "", .account = one.second}.reaches(database);
+           });
+}
+
 kv::Reply config(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
     Gateway& gateway = client.gateway;
     switch (spec.id) {
         case CommandId::ConfigGet:
             return get_config(client, request);
         case CommandId::ConfigSet:
+            if (sets_own_events(client.user, request))
+                return error_of("ERR an application sets this outside a transaction");
             return set_config(gateway, request);
         case CommandId::ConfigResetStat:
             gateway.info.reset_figures();
@@ -146,7 +168,9 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::Echo:
             return kv::Reply::bulk(request[1]);
         case CommandId::Select: {
-            auto n = resp::database_argument(request[1], gateway.databases_of(client.user));
+            auto n = resp::database_argument(request[1], may_visit(client, request[1])
+                                                             ? UINT16_MAX
+                                                             : gateway.databases_of(client.user));
             if (auto* error = std::get_if<resp::ArgumentError>(&n)) return error_of(error->text);
             client.database = static_cast<uint16_t>(std::get<int64_t>(n));
             return kv::Reply::ok();

@@ -59,7 +59,7 @@ kv::Translation translate_part(const Client& client, const Queued& part, uint16_
     if (part.spec->by == CommandClass::Keyed)
         return kv::translate(*part.spec, part.request, database,
                              client.gateway.limits(client.user));
-    auto flush = translate_span(*part.spec, part.request, database);
+    auto flush = translate_span(*part.spec, part.request, database, client.user.has_whole_redis());
     if (auto* refused = std::get_if<Refused>(&flush)) return std::move(*refused);
     return kv::Translated{std::move(std::get<SpanAsked>(flush).command)};
 }
@@ -179,10 +179,11 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
     for (Queued& part : queue.commands) {
         if (part.spec->by != CommandClass::Keyed && part.spec->by != CommandClass::Span) {
             // SELECT applies to the later commands. The client's database changes only at the end.
-            if (part.spec->id == CommandId::Select && client.user.application() == 0) {
-                const auto n = resp::database_argument(part.request[1], gateway.options.databases);
+            if (part.spec->id == CommandId::Select) {
+                const auto n =
+                    resp::database_argument(part.request[1], gateway.databases_of(client.user));
                 if (const auto* number = std::get_if<int64_t>(&n))
-                    database = static_cast<uint16_t>(*number);
+                    database = client.user.database_named(static_cast<uint16_t>(*number));
             }
             if (auto refused = take_guard(client, part, command)) return std::move(*refused);
             batch.sleep_ = std::min(batch.sleep_ + sleep_of(*part.spec, part.request), kSleepMost);

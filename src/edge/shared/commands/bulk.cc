@@ -119,7 +119,7 @@ public:
 private:
     // The answer is delivered in a later turn, so `then` may destroy this object.
     void run(Call call, std::function<void(Answer)> then) {
-        call.database = client_.user.application() == 0 ? client_.database : uint16_t{0};
+        call.database = client_.stored_database() ^ client_.user.application();
         call.peer = client_.peer();
         call.door = client_.door_name();
         call.user = client_.user;

@@ -64,6 +64,7 @@ private:
 
     resp::CommandId command_{};
     uint64_t asker_ = 0;
+    uint16_t application_ = 0;   // if it is not 0, only the clients of that application count
     std::vector<uint64_t> ids_;  // empty: any
     std::optional<ClientType> type_;
     int64_t age_least_s_ = 0;
@@ -83,6 +84,7 @@ std::expected<ClientSearch, kv::Reply> ClientSearch::of(const Client& asker,
     ClientSearch search;
     search.command_ = command;
     search.asker_ = asker.id;
+    if (asker.user.has_whole_redis()) search.application_ = asker.user.application();
     if (search.is_about_memory()) return search;
     const std::string error = command == resp::CommandId::ClientList ? search.parse_list(request)
                               : command == resp::CommandId::ClientKill
@@ -90,8 +92,8 @@ std::expected<ClientSearch, kv::Reply> ClientSearch::of(const Client& asker,
                                   : search.parse_unblock(request);
     if (!error.empty()) return std::unexpected(error_of(error));
     Guard* guard = asker.gateway.options.guard;
-    search.knows_user_ =
-        !search.user_ || *search.user_ == kDefaultUser || (guard && guard->knows(*search.user_));
+    search.knows_user_ = !search.user_ || search.application_ != 0 ||
+                         *search.user_ == kDefaultUser || (guard && guard->knows(*search.user_));
     return search;
 }
 
@@ -172,6 +174,7 @@ std::string ClientSearch::take_type(const Bytes& name) {
 }
 
 bool ClientSearch::fits(const Client& client) const {
+    if (application_ != 0 && client.user.application() != application_) return false;
     const ClientType type = client.details().subscribed() ? ClientType::PubSub : ClientType::Normal;
     return !client.ended && !(skips_asker_ && client.id == asker_) && (!type_ || *type_ == type) &&
            (client.gateway.now() - client.began) / seconds(1) >= age_least_s_ &&

@@ -184,11 +184,15 @@ bool Info::tells_replication(const resp::Request& request) {
 }
 
 // Of all keyspaces together, as DBSIZE counts; of deadlines nobody keeps an average.
-std::string Info::info_keyspace(uint16_t application) const {
-    std::string out;
+std::string Info::info_keyspace(const User& user) const {
+    decltype(keyspace_figures_) shown;
     for (const auto& [database, figures] : keyspace_figures_)
-        if (figures.keys > 0 && (application == 0 || database == application))
-            out += line("db" + std::to_string(database - application),
+        if (user.application() == 0 || user.reaches(static_cast<uint16_t>(database)))
+            shown[database ^ user.application()] = figures;
+    std::string out;
+    for (const auto& [database, figures] : shown)
+        if (figures.keys > 0)
+            out += line("db" + std::to_string(database),
                         "keys=" + std::to_string(figures.keys) +
                             ",expires=" + std::to_string(figures.deadlines) + ",avg_ttl=0");
     if (keyspace_figures_stale_) out += line("asterias_keyspace_stale", uint64_t{1});
@@ -243,7 +247,7 @@ std::string Info::text(const Client& client, const resp::Request& request) {
     section("Cluster", [this] {
         return line("cluster_enabled", gateway_.options.cluster_port_offset ? "1" : "0");
     });
-    section("Keyspace", [&] { return info_keyspace(client.user.application()); });
+    section("Keyspace", [&] { return info_keyspace(client.user); });
     return out;
 }
 

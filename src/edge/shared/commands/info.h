@@ -29,7 +29,7 @@ private:
     std::string info_clients() const;
     std::string info_memory(const Process& process) const;
     std::string info_stats(const Records& records) const;
-    std::string info_keyspace(uint16_t application) const;
+    std::string info_keyspace(const User& user) const;
 
     const Context& gateway_;
     Recorder& recorder_;

@@ -24,8 +24,13 @@ bool changes_sources(const kv::Command& command) {
     return kv::uses_scripts(command) && !kv::runs_script(command) && command.is_write();
 }
 
+Bytes in_scope_of(const kv::Command& call, const Bytes& name) {
+    const uint16_t scope = kv::script_scope(call);
+    return Bytes::copy(std::to_string(scope).append(" ").append(name.view()));
+}
+
 std::pair<kv::NamedBy, Bytes> name_in(const kv::Command& call) {
-    return {kv::named_by(call), call.values[kv::kScriptName]};
+    return {kv::named_by(call), in_scope_of(call, call.values[kv::kScriptName])};
 }
 
 bool lacks_source(const kv::Command& command) {
@@ -64,7 +69,7 @@ std::vector<kv::Command*> ScriptSources::prepare(execute::Request& request) {
 // The script does not wait for this: an EVALSHA behind it finds it in the cache.
 void ScriptSources::remember(const kv::Command& eval, execute::StreamId stream) {
     const Bytes& text = eval.values[kv::kScriptName];
-    const Bytes digest = Bytes::copy(lua::sha1_hex(text.view()));
+    const Bytes digest = in_scope_of(eval, Bytes::copy(lua::sha1_hex(text.view())));
     const auto known = cache_.find(digest);
     if (known != cache_.end() && gateway_.now() - known->second.checked < kCheckedEvery) return;
     cache(digest, kv::Reply::bulk(text));
@@ -73,7 +78,7 @@ void ScriptSources::remember(const kv::Command& eval, execute::StreamId stream) 
 }
 
 bool ScriptSources::attach_cached(kv::Command& call, execute::StreamId stream) {
-    const Bytes& digest = call.values[kv::kScriptName];
+    const Bytes digest = name_in(call).second;
     const auto known = cache_.find(digest);
     if (kv::named_by(call) != kv::NamedBy::Digest || known == cache_.end()) return false;
     call.values[kv::kScriptAttached] = known->second.attachment;

@@ -54,7 +54,7 @@ private:
 
     Context& gateway_;
     std::map<execute::StreamId, std::deque<Held>> held_;  // the first of each waits for a source
-    std::map<Bytes, Cached> cache_;                       // by digest
+    std::map<Bytes, Cached> cache_;                       // by scope and digest
     size_t cached_bytes_ = 0;
     Anchor<ScriptSources> anchor_{*this};
 };

@@ -78,20 +78,21 @@ std::variant<SpanAsked, Refused> scan(const resp::Request& request, kv::Command 
 }
 
 std::variant<SpanAsked, Refused> flush(const resp::Request& request, kv::Command command,
-                                       bool all) {
+                                       int64_t extent) {
     const bool fits = request.size() == 1 ||
                       (request.size() == 2 && (equals_ignoring_case(request[1].view(), "async") ||
                                                equals_ignoring_case(request[1].view(), "sync")));
     if (!fits) return Refused{std::string(resp::kSyntaxError)};
     command.op = kv::Op::Flush;
-    command.number = all;
+    command.number = extent;
     return SpanAsked{std::move(command)};
 }
 
 }  // namespace
 
 std::variant<SpanAsked, Refused> translate_span(const resp::CommandSpec& spec,
-                                                const resp::Request& request, uint16_t database) {
+                                                const resp::Request& request, uint16_t database,
+                                                bool has_block) {
     kv::Command command;
     command.database = database;
     switch (spec.id) {
@@ -102,8 +103,9 @@ std::variant<SpanAsked, Refused> translate_span(const resp::CommandSpec& spec,
             return scan(request, std::move(command));
         case CommandId::FlushAll:
         case CommandId::FlushDb:
-            return flush(request, std::move(command),
-                         spec.id == CommandId::FlushAll && !is_application_database(database));
+            return flush(
+                request, std::move(command),
+                spec.id == CommandId::FlushAll ? kv::widest_flush(database, has_block) : 0);
         case CommandId::Keys:
             if (request[1].size() > limits::kGlobBytesMax)
                 return Refused{std::string(kGlobTooLong)};
@@ -331,7 +333,8 @@ bool SpanSteps::goes_on(kv::Reply& reply, const execute::Listing* listing) {
 }  // namespace
 
 void run_span(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
-    auto asked = translate_span(spec, request, client.stored_database());
+    auto asked =
+        translate_span(spec, request, client.stored_database(), client.user.has_whole_redis());
     if (auto* refused = std::get_if<Refused>(&asked)) return client.refuse(refused->text);
     if (client.gateway.command_budget.refuses()) return client.refuse_busy();
     SpanProgress span;

@@ -59,9 +59,10 @@ struct SpanAsked {
     uint64_t cursor = 0;
 };
 // `spec` is of the class Span, the number of arguments is checked. In the database of an
-// application, FLUSHALL deletes only that database.
+// application, FLUSHALL deletes only that database, or with `has_block` its block.
 std::variant<SpanAsked, Refused> translate_span(const resp::CommandSpec& spec,
-                                                const resp::Request& request, uint16_t database);
+                                                const resp::Request& request, uint16_t database,
+                                                bool has_block);
 
 void run_span(Client& client, const resp::CommandSpec& spec, const resp::Request& request);
 // An INFO that shows the keyspaces.

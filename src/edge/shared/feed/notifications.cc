@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/databases.h"
+#include "edge/shared/guard.h"
 
 namespace asterias::edge {
 namespace {
@@ -13,12 +14,17 @@ std::string expanded(std::string_view letters) {
     return std::string(letters).append(letters.contains('A') ? kAllFamilies : "");
 }
 
-Bytes channel_of(std::string_view kind, uint16_t database, const Bytes& name) {
-    const bool is_of_application = is_application_database(database);
+bool announces(std::string_view letters) {
+    return letters.find_first_of("KE") != letters.npos &&
+           letters.find_first_of(kAllFamilies) != letters.npos;
+}
+
+Bytes channel_of(std::string_view kind, uint16_t application, uint16_t database,
+                 const Bytes& name) {
     BytesBuilder channel(24 + name.size());
-    if (is_of_application) channel.append(channel_prefix(database));
+    channel.append(channel_prefix(application));
     channel.append(kind);
-    channel.append(std::to_string(is_of_application ? 0 : database));
+    channel.append(std::to_string(database ^ application));
     channel.append("__:");
     channel.append(name.view());
     return channel.take();
@@ -42,8 +48,17 @@ Result<std::string> event_letters(std::string_view text) {
 
 void Notifications::tune() {
     letters_ = expanded(gateway_.options.notify_keyspace_events);
-    const bool is_on = letters_.find_first_of("KE") != std::string::npos &&
-                       letters_.find_first_of(kAllFamilies) != std::string::npos;
+    bool is_on = announces(letters_);
+    blocks_.clear();
+    const Guard* guard = gateway_.options.guard;
+    if (const DirectoryPtr known = guard ? guard->directory() : nullptr)
+        for (const auto& [database, account] : known->applications()) {
+            const users::Application& own = account->user.application;
+            if (!own.is_whole) continue;
+            const std::string letters = own.events.empty() ? letters_ : expanded(own.events);
+            is_on = is_on || announces(letters);
+            blocks_[block_of(database)] = {database, letters};
+        }
     if (!is_on)
         subscription_.reset();
     else if (!subscription_ && gateway_.about.feed && gateway_.about.messages)
@@ -54,15 +69,23 @@ void Notifications::tune() {
 void Notifications::on_event(KeyspaceId, const feed::Event& event) {
     using pubsub::Kind;
     pubsub::Messages& messages = *gateway_.about.messages;
-    if (!letters_.contains(event.family) ||
+    uint16_t owner = is_application_database(event.database) ? event.database : uint16_t{0};
+    std::string_view letters = letters_;
+    if (const auto block = blocks_.find(block_of(owner)); block != blocks_.end()) {
+        owner = block->second.application;
+        letters = block->second.letters;
+    }
+    if (!letters.contains(event.family) ||
         messages.name_count(Kind::Channel) + messages.name_count(Kind::Pattern) == 0)
         return;
-    if (letters_.contains('K'))
-        messages.announce(
-            {Kind::Channel, channel_of("__keyspace@", event.database, event.key), event.cause});
-    if (letters_.contains('E'))
-        messages.announce(
-            {Kind::Channel, channel_of("__keyevent@", event.database, event.cause), event.key});
+    if (letters.contains('K'))
+        messages.announce({Kind::Channel,
+                           channel_of("__keyspace@", owner, event.database, event.key),
+                           event.cause});
+    if (letters.contains('E'))
+        messages.announce({Kind::Channel,
+                           channel_of("__keyevent@", owner, event.database, event.cause),
+                           event.key});
 }
 
 }  // namespace asterias::edge

@@ -14,7 +14,7 @@ Result<std::string> event_letters(std::string_view text);
 class Notifications final : private feed::Listener {
 public:
     explicit Notifications(Context& gateway) : gateway_(gateway) {}
-    // The options of the gateway have changed.
+    // The options of the gateway or the users have changed.
     void tune();
 
 private:
@@ -22,6 +22,11 @@ private:
 
     Context& gateway_;
     std::string letters_;  // without A
+    struct Owner {
+        uint16_t application;
+        std::string letters;
+    };
+    std::map<uint16_t, Owner> blocks_;  // of the applications with 16 databases
     std::optional<feed::Subscription> subscription_;
 };
 

@@ -94,9 +94,11 @@ Shown shown_exec(const Client& client, const std::vector<Queued>& queued,
             break;
         }
         shown.queued += line(*spec, request, database);
-        if (spec->id != CommandId::Select || client.user.application() != 0) continue;
-        const auto number = resp::database_argument(request[1], client.gateway.options.databases);
-        if (const auto* n = std::get_if<int64_t>(&number)) database = static_cast<uint16_t>(*n);
+        if (spec->id != CommandId::Select) continue;
+        const auto number =
+            resp::database_argument(request[1], client.gateway.databases_of(client.user));
+        if (const auto* n = std::get_if<int64_t>(&number))
+            database = client.user.database_named(static_cast<uint16_t>(*n));
     }
     shown.itself = line(resp::command_spec(CommandId::Exec), exec, database);
     return shown;

@@ -99,6 +99,7 @@ Directory::Directory(users::Table stored, const users::UserMap& configured,
         accounts_ = earlier->accounts_;
         subjects_ = earlier->subjects_;
         tokens_ = earlier->tokens_;
+        applications_ = earlier->applications_;
         expiries_ = earlier->expiries_;
         names = names_to_compile(*earlier);
     } else {
@@ -146,6 +147,7 @@ std::vector<std::string> Directory::names_to_compile(const Directory& earlier) c
 }
 
 void Directory::forget_logins(const Account& account) {
+    applications_.erase(account.user.application.database);
     for (const std::string& subject : account.user.subjects)
         subjects_.erase(subject);
     for (const users::Token& token : account.user.tokens) {
@@ -155,6 +157,8 @@ void Directory::forget_logins(const Account& account) {
 }
 
 void Directory::note_logins(const AccountPtr& account) {
+    if (const uint16_t database = account->user.application.database)
+        applications_[database] = account;
     for (const std::string& subject : account->user.subjects)
         subjects_[subject] = account;
     // A PostgreSQL server has only a password. So a token of its user belongs to another client.

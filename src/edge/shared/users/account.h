@@ -13,6 +13,7 @@
 #include <mutex>
 #include <tuple>
 
+#include "base/databases.h"
 #include "base/time.h"
 #include "core/users/rights.h"
 #include "core/users/users.h"
@@ -147,8 +148,21 @@ struct User {
     // Begins the ids of its numbered requests, so that no other user, also no later one of this
     // name, receives their stored replies. Empty for `default` and for users of the settings file.
     std::string request_prefix() const;
-    // Returns the number of its own database, or 0 if the user is no application.
+    // Returns the number of its database 0, or 0 if the user is no application.
     uint16_t application() const { return account ? account->user.application.database : 0; }
+    bool has_whole_redis() const { return account && account->user.application.is_whole; }
+    // Returns the database that holds the keys which this user selects with `number`.
+    uint16_t database_named(uint16_t number) const {
+        // A connection keeps its number if it loses the right to visit an application.
+        if (application() == 0)
+            return is_application_database(number) && restrictions() ? uint16_t{0} : number;
+        return application() ^ (has_whole_redis() ? number % kApplicationDatabases : 0);
+    }
+    // Whether this user can select the stored database.
+    bool reaches(uint16_t database) const {
+        if (application() == 0) return !is_application_database(database);
+        return database_named(database ^ application()) == database;
+    }
     bool has_quota() const { return account && account->user.application.bytes_max > 0; }
     bool is_over_quota() const { return has_quota() && account->usage->is_full.load(); }
     // Returns the rights that travel with its scripts.
@@ -171,6 +185,8 @@ public:
     Meters& meters() const { return *meters_; }
     // Null if there is none.
     AccountPtr find(std::string_view name) const;
+    // By the number of their database 0.
+    const std::map<uint16_t, AccountPtr>& applications() const { return applications_; }
     // A client needs no password.
     bool admits_guests() const { return find(users::kDefault)->user.is_open(); }
     // The routes for operators need a user, whatever the setting http-open says.
@@ -200,6 +216,7 @@ private:
     users::StoredUsers all_;  // with the configured users and `default`
     rights::Acls::Indexes indexes_;
     users::SharedMap<AccountPtr> accounts_, subjects_, tokens_;
+    std::map<uint16_t, AccountPtr> applications_;
     users::SharedMap<int64_t> expiries_;  // of tokens, in ascending order
     bool is_closed_ = false;
 };

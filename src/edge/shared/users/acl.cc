@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "core/users/rabbitmq.h"
 #include "core/users/rules.h"
 #include "edge/shared/commands/admin.h"
@@ -61,7 +62,7 @@ public:
         port::Shard& shard = client_.gateway.shard;
         const Actor actor = client_.logins().actor(client_.user, client_.peer());
         auto done = client_.while_alive([this](Result<size_t> removed) { finish(removed); });
-        client_.is_changing_users = may_edit(client_.user.name);
+        client_.is_changing_users = command_ != CommandId::ConfigSet && may_edit(client_.user.name);
         if (command_ == CommandId::AclSave) return guard.save_file(shard, std::move(done));
         if (command_ == CommandId::AclLoad) return guard.load_file(shard, actor, std::move(done));
         guard.change(shard, actor, std::move(change_), std::move(done));
@@ -233,6 +234,21 @@ kv::Reply read_log(const Gateway& gateway, const resp::Request& request) {
 }
 
 }  // namespace
+
+bool sets_own_events(const User& user, const resp::Request& request) {
+    return user.has_whole_redis() && request.size() == 4 &&
+           is(request[2], "notify-keyspace-events");
+}
+
+void set_own_events(Client& client, const resp::Request& request) {
+    const auto letters = event_letters(request[3].view().substr(0, users::kUserRuleBytesMax));
+    if (!letters)
+        return client.refuse("ERR notify-keyspace-events " +
+                             without_controls(letters.error().context));
+    users::Change change{{{users::Edit::Kind::EditUser, client.user.name, {"notify=" + *letters}}}};
+    client.begin(std::make_unique<UserChange>(client, CommandId::ConfigSet, std::move(change)),
+                 Show::AsIs);
+}
 
 void run_acl_change(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
     if (!client.logins().directory()) return client.refuse(kNoUserStore);

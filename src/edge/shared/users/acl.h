@@ -11,4 +11,8 @@ void run_acl_change(Client& client, const resp::CommandSpec& spec, const resp::R
 // The reply to any other one.
 kv::Reply acl_command(Client& client, const resp::CommandSpec& spec, const resp::Request& request);
 
+// Whether this CONFIG SET changes only the notifications of an application, which needs no right.
+bool sets_own_events(const User& user, const resp::Request& request);
+void set_own_events(Client& client, const resp::Request& request);
+
 }  // namespace asterias::edge

@@ -70,7 +70,7 @@ bool sees_all_state(const User& user) {
 
 bool sees_all_clients(const User& user) {
     const users::Rights* rules = user.restrictions();
-    return !user.reads_only &&
+    return !user.reads_only && !user.has_whole_redis() &&
            (!rules || rules->runs(static_cast<size_t>(resp::CommandId::ClientList)));
 }
 

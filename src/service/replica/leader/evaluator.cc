@@ -86,8 +86,11 @@ bool Evaluator::passes_queue(const Incoming& request) {
     if (kv::is_backup_step(command, kv::CutStep::Release) ||
         kv::is_backup_step(command, kv::ViewStep::Close))
         spans_.backup_views().hold().end(command.number2);
-    return kv::kills_script(command) &&
-           scripting_.long_scripts().take_kill(request.origin, locks_.kill_scripts());
+    if (!kv::kills_script(command)) return false;
+    // A lock does not tell whose script holds it.
+    const uint16_t scope = kv::script_scope(command);
+    return scripting_.long_scripts().take_kill(request.origin, scope == 0 && locks_.kill_scripts(),
+                                               scope);
 }
 
 void Evaluator::submit(Incoming&& run) {

@@ -68,8 +68,8 @@ kv::Evaluation evaluate_optimistic(const kv::Command& command, const std::vector
 
 }  // namespace
 
-void LongScripts::add(const Origin& origin, std::shared_ptr<kv::ScriptHost> host) {
-    scripts_.push_back({++last_serial_, origin, std::move(host)});
+void LongScripts::add(const Origin& origin, std::shared_ptr<kv::ScriptHost> host, uint16_t scope) {
+    scripts_.push_back({++last_serial_, origin, std::move(host), scope});
 }
 
 void LongScripts::remove(const kv::ScriptHost& host) {
@@ -77,9 +77,9 @@ void LongScripts::remove(const kv::ScriptHost& host) {
     answer_kills();
 }
 
-bool LongScripts::take_kill(const Origin& origin, bool has_killed) {
+bool LongScripts::take_kill(const Origin& origin, bool has_killed, uint16_t scope) {
     if (!group_.leading || group_.stopped() || kills_.size() >= kWaitingKillsMost) return false;
-    kills_.push_back({last_serial_, origin, has_killed});
+    kills_.push_back({last_serial_, origin, has_killed, scope});
     answer_kills();
     return true;
 }
@@ -95,6 +95,7 @@ void LongScripts::answer_kills() {
         bool has_killed = kill.has_killed, waits = false;
         for (const Script& script : scripts_) {
             if (script.serial > kill.up_to_serial || script.host->is_killed) continue;
+            if (kill.scope != 0 && kill.scope != script.scope) continue;
             if (is_busy(script)) has_killed = script.host->is_killed = true;
             waits = true;
         }
@@ -328,7 +329,9 @@ void Offload::evaluate(const Origin& origin, std::shared_ptr<Work> work) {
 }
 
 void Offload::start(const Origin& origin, std::shared_ptr<Work> work, uint64_t read) {
-    if (work->scripts) scripting_.long_scripts().add(origin, {work, work->scripts.get()});
+    if (work->scripts)
+        scripting_.long_scripts().add(origin, {work, work->scripts.get()},
+                                      kv::script_scope(work->command));
     started_.add();
     ++running_;
     running_long_ += work->is_long;

@@ -47,10 +47,11 @@ class LongScripts {
 public:
     LongScripts(Group& group, const questions::NodeAnswers& node) : group_(group), node_(node) {}
 
-    void add(const Origin& origin, std::shared_ptr<kv::ScriptHost> host);
+    void add(const Origin& origin, std::shared_ptr<kv::ScriptHost> host, uint16_t scope);
     void remove(const kv::ScriptHost& host);
     // Returns true if this object answers the SCRIPT KILL. `has_killed`: another script has ended.
-    bool take_kill(const Origin& origin, bool has_killed);
+    // With a kv::script_scope() other than 0, it ends only the scripts of that scope.
+    bool take_kill(const Origin& origin, bool has_killed, uint16_t scope);
     void tick(const port::PooledDeque<Incoming>& waiting);
     // The waiting commands whose deadline is not later than this are to be refused.
     std::optional<Instant> refuses_until() const;
@@ -62,11 +63,13 @@ private:
         uint64_t serial;
         Origin origin;
         std::shared_ptr<kv::ScriptHost> host;
+        uint16_t scope;
     };
     struct Kill {
         uint64_t up_to_serial;
         Origin origin;
         bool has_killed;
+        uint16_t scope;
     };
 
     bool is_busy(const Script& script) const;
@@ -152,12 +155,12 @@ private:
 // Cheaper commands are bounded by their number (edge/shared/shares.h).
 inline constexpr Duration kCostlyFrom = microseconds(250);
 
-// Returns the database of the application that has sent the command, or 0.
+// Returns the block of databases of the application that has sent the command, or 0.
 inline uint16_t application_of(const kv::Command& command) {
     const bool is_batch = command.op == kv::Op::Batch && !command.batch.empty();
     const uint16_t database = is_batch ? command.batch.front().database : command.database;
     if (!is_application_database(database) || command.is_step() || command.for_group()) return 0;
-    return database;
+    return block_of(database);
 }
 
 class TimeShares {
@@ -168,7 +171,7 @@ public:
         std::erase_if(repaid_at_, [began](const auto& one) { return one.second <= began; });
         Instant& repaid_at = repaid_at_.try_emplace(application, began).first->second;
         // The cap keeps one very long command from stopping its application for as long again.
-        repaid_at += std::min(cost, kTimeCredit) * static_cast<int64_t>(repaid_at_.size() + 1);
+        repaid_at += cost + std::min(cost, 3 * kTimeCredit) * std::ssize(repaid_at_);
     }
     bool must_wait(uint16_t application, Instant now) const {
         const auto found = repaid_at_.find(application);

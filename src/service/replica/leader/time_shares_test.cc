@@ -25,7 +25,7 @@ std::map<uint16_t, double> parts_of(const std::map<uint16_t, Duration>& costs) {
 }
 
 TEST(TimeShares, OneApplicationGetsHalfOfTheTime) {
-    for (const Duration cost : std::vector<Duration>{milliseconds(1), seconds(1)})
+    for (const Duration cost : std::vector<Duration>{milliseconds(1), seconds(1), seconds(3)})
         EXPECT_NEAR(parts_of({{kShop, cost}})[kShop], 0.5, 0.01);
 }
 

@@ -1,0 +1,422 @@
+// asterias restore --app (docs/internals/adr/0109-described-applications.md).
+// 1. All that the restore needs is read from the store and checked before the application stops.
+// 2. The application stays paused until it is whole, and each run begins anew.
+#include "core/users/application.h"
+
+#include <cstdio>
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "core/catalogue/units.h"
+#include "core/users/owners/claims.h"
+#include "facet/chunk/calls.h"
+#include "facet/file/envelope.h"
+#include "facet/file/records.h"
+#include "facet/file_commands/api.h"
+#include "facet/queue/api.h"
+#include "facet/queue/records.h"
+#include "facet/topic/records.h"
+#include "proto/http/url.h"
+#include "tool/backup/backup_cluster.h"
+#include "tool/fetch/fetch.h"
+#include "tool/rdb/import.h"
+#include "tool/sql/rewind.h"
+#include "wire/errors/kinds.h"
+
+namespace asterias::app::fetch {
+namespace {
+
+using Sentences = std::vector<std::string>;
+using users::Claim;
+
+constexpr size_t kThingsNamed = 10;
+
+// How the files of a bucket differ from the saved ones. All are paths in the cluster.
+struct BucketChanges {
+    std::set<std::string> kept;
+    Sentences stale, encrypted;  // the latter differ too, but cannot be restored
+};
+
+class ApplicationRestore {
+public:
+    ApplicationRestore(const RestoreOptions& options, const Caller& caller, RecordSource& source,
+                       BackupCluster& cluster)
+        : options_(options), caller_(caller), source_(source), cluster_(cluster) {}
+
+    Result<int> run();
+
+private:
+    Result<json::Value> ask(const char* method, const std::string& query) {
+        const HttpAnswer answer = TRY(cluster_.ask_http(method, "/v1/app?name=" + as_ + query));
+        if (answer.code == 200) return json::parse_or_null(answer.body);
+        return fail(answer.code == 404 ? Errc::NotFound : Errc::Conflict, error_in(answer));
+    }
+    bool is_copy() const { return as_ != name_; }
+    // Requires: in a copy, the name begins with that of the application.
+    std::string renamed(const std::string& own) const {
+        return is_copy() ? as_ + own.substr(name_.size()) : own;
+    }
+    Job job_for(const std::string& own) {
+        return {.source = source_,
+                .link = cluster_.link(),
+                .name = own,
+                .as = renamed(own),
+                .is_loaded = true};
+    }
+    Result<> add(uint64_t& count, Result<FetchOutcome> fetched) {
+        const FetchOutcome outcome = TRY(std::move(fetched));
+        count += outcome.count;
+        left_out_.insert(left_out_.end(), outcome.left_out.begin(), outcome.left_out.end());
+        notes_.insert(notes_.end(), outcome.notes.begin(), outcome.notes.end());
+        return {};
+    }
+
+    Result<> find_in_cluster();
+    Result<> find_in_source();
+    Result<> load();
+    Result<> check_data(const SavedKeys& keys);
+    Result<int> check_sql();
+    Result<int> write(const SavedKeys& keys);
+    Result<> write_files(const std::string& bucket);
+    Result<> write_bookmarks();
+    Result<> import_keys(const SavedKeys& keys, bool is_trial);
+    std::string creation() const;
+    Result<BucketChanges> changes_of(const std::string& bucket);
+    using VisitFile =
+        std::function<void(const std::string& path, const file::Entry&, const file::Manifest&)>;
+    Result<> for_each_file(const std::string& bucket, const VisitFile& visit);
+    void print(uint64_t keys);
+
+    const RestoreOptions& options_;
+    const Caller& caller_;
+    RecordSource& source_;
+    BackupCluster& cluster_;
+    const std::string name_ = options_.app, as_ = options_.as.empty() ? name_ : options_.as;
+    users::Application saved_, live_;  // the latter has no database if the cluster lacks it
+    bool is_new_ = false;
+    Sentences buckets_, hosts_, topics_;  // by their saved names
+    std::optional<sql::Rewind> rewind_;
+    Sentences left_out_, notes_;
+    uint64_t files_ = 0, messages_ = 0, records_ = 0;
+};
+
+Result<> ApplicationRestore::find_in_cluster() {
+    auto listed = ask("GET", "");
+    if (!listed && listed.error().code == Errc::NotFound) return {};
+    const json::Value reply = TRY(std::move(listed));
+    for (const json::Value& row : reply.array("applications")) {
+        live_ = {.database = static_cast<uint16_t>(row.number("database")),
+                 .has_sql = row.boolean("sql"),
+                 .is_whole = row.number("databases") > 1};
+        for (const json::Value& claim : row.array("names"))
+            live_.names.push_back(claim.text.str());
+    }
+    return {};
+}
+
+Result<> ApplicationRestore::find_in_source() {
+    TRY(source_.load(
+        {[](std::string_view name) { return name == "@files" || name == "@topics"; }}));
+    const users::Table table = TRY(source_.users());
+    if (table.users.contains(name_)) saved_ = table.users.at(name_).application;
+    if (saved_.database == 0) return not_saved(job_for(name_), "application");
+    if (!is_new_ && saved_.is_whole && !live_.is_whole)
+        return fail(Errc::Conflict,
+                    "the saved application has 16 databases. Run asterias app set " + name_ +
+                        " --upgrade first");
+    const users::Application owning = is_copy() ? users::Application() : is_new_ ? saved_ : live_;
+    for (const Claim& claim : users::further_claims(saved_)) {
+        if (claim.kind > Claim::Kind::Topic)
+            notes_.push_back("the data of " + describe(claim) + " stays as it is now");
+        else if (!std::ranges::count(owning.names, describe(claim)))
+            left_out_.push_back(describe(claim) + ", because " + as_ + " does not own that name");
+    }
+    const Records list = TRY(source_.records_of(kv::Facet::Topics));
+    for (const Claim& claim : users::claims_of(name_, owning)) {
+        if (claim.kind == Claim::Kind::Bucket) buckets_.push_back(claim.name + "/");
+        if (claim.kind == Claim::Kind::Vhost) hosts_.push_back(claim.name);
+        const auto note = [&](std::string_view, const topic::Listed& listed) {
+            if (claim.has(listed.topic.name)) topics_.push_back(listed.topic.name);
+            return Result<>();
+        };
+        if (claim.kind == Claim::Kind::Topic)
+            TRY(list.for_each<topic::Listed>(kv::key_of(topic::Table::Name, claim.name), note));
+    }
+    return {};
+}
+
+Result<> ApplicationRestore::for_each_file(const std::string& bucket, const VisitFile& visit) {
+    const Records names = TRY(source_.records_of(kv::Facet::Files));
+    const auto with_manifest = [&](std::string_view key, const file::Name& name) -> Result<> {
+        if (name.is_marker) return {};
+        const auto manifest =
+            TRY(names.need<file::Manifest>(kv::key_of(file::Table::Manifest, name.entry.version)));
+        visit(renamed(std::string(key.substr(1))), name.entry, manifest);
+        return {};
+    };
+    return names.for_each<file::Name>(kv::key_of(file::Table::Name, bucket), with_manifest);
+}
+
+Result<> ApplicationRestore::load() {
+    std::set<std::string, std::less<>> bulk;
+    const auto note_blobs = [&bulk](auto&, auto&, const file::Manifest& manifest) {
+        for (const file::Extent& extent : manifest.extents)
+            bulk.insert(kv::key_of(chunk::Table::Chunk, extent.blob));
+    };
+    for (const std::string& bucket : buckets_)
+        TRY(for_each_file(bucket, note_blobs));
+    const Records list = TRY(source_.records_of(kv::Facet::Topics));
+    for (const std::string& name : topics_) {
+        const uint64_t id =
+            TRY(list.need<topic::Listed>(kv::key_of(topic::Table::Name, name))).topic.id;
+        bulk.insert({kv::key_of(topic::Table::Small, id), kv::key_of(topic::Table::Batch, id)});
+    }
+    const auto is_needed = [](std::string_view name) {
+        const std::string unit(catalogue::unit_of(name));
+        return !name.starts_with('@') || unit == "@files" || unit == "@topics" || unit == "@queues";
+    };
+    return source_.load({is_needed, std::move(bulk)});
+}
+
+Result<BucketChanges> ApplicationRestore::changes_of(const std::string& bucket) {
+    std::map<std::string, std::pair<std::string, uint64_t>> present;
+    for (api::FileVersions list{.prefix = renamed(bucket), .is_recursive = true};;) {
+        const resp::Value reply = TRY(cluster_.link().ask(list));
+        if (errors::is(reply, errors::NotFound)) break;
+        if (reply.is_error()) return refusal(reply);
+        const auto page = kv::from_reply<api::FileVersionPage>(reply);
+        for (const api::FileVersionRow& row : page.versions)
+            if (row.latest && !row.delete_marker) present[row.path] = {row.etag, row.bytes};
+        if (!page.next) break;
+        list.after = *page.next;  // this skips the older versions of that file
+    }
+    BucketChanges changes;
+    const auto compare = [&](const std::string& path, const file::Entry& entry,
+                             const file::Manifest& manifest) {
+        const auto found = present.find(path);
+        const bool is_same =
+            found != present.end() && found->second == std::pair(entry.etag, entry.bytes);
+        if (!is_same && !file::envelope_header(manifest.headers)) return;
+        if (!is_same) changes.encrypted.push_back(path);
+        changes.kept.insert(path);
+        present.erase(path);
+    };
+    TRY(for_each_file(bucket, compare));
+    for (const auto& [path, content] : present)
+        changes.stale.push_back(path);
+    return changes;
+}
+
+Result<> ApplicationRestore::import_keys(const SavedKeys& keys, bool is_trial) {
+    Link link = cluster_.link().twin();
+    link.visit(live_.database);
+    const Sentences problems = TRY(import_quietly(keys.file, link, is_trial));
+    left_out_.insert(left_out_.end(), problems.begin(), problems.end());
+    return {};
+}
+
+Result<> ApplicationRestore::check_data(const SavedKeys& keys) {
+    TRY(import_keys(keys, true));
+    if (keys.of_rings > 0)
+        left_out_.push_back(count_text(keys.of_rings, "collection") +
+                            " in keyspaces of the mode ap");
+    for (const std::string& bucket : buckets_)
+        for (const BucketChanges changes = TRY(changes_of(bucket));
+             const auto& path : changes.encrypted)
+            left_out_.push_back("the encrypted file " + shown(path));
+    for (const std::string& host : hosts_)
+        if (const uint64_t count = TRY(count_undelivered(job_for(host))))
+            left_out_.push_back(count_text(count, "message") + " in delayed exchanges");
+    if (!is_new_) return {};
+    const json::Value plan = TRY(ask("POST", creation() + "&dry_run=1"));
+    for (const json::Value& obstacle : plan.array("obstacles"))
+        return fail(Errc::Conflict,
+                    "the application " + as_ + " cannot be created: " + obstacle.text.str());
+    return {};
+}
+
+Result<int> ApplicationRestore::check_sql() {
+    if (!saved_.has_sql && !live_.has_sql) return kDone;
+    const stream::Moment* moment = source_.moment();
+    std::string why = "only a scheduled backup of a server that it has alone can restore that";
+    for (size_t i = 0; saved_.has_sql && moment && i < moment->wal.size(); ++i) {
+        if (moment->wal[i].server != name_) continue;
+        rewind_ = {options_.link.access, moment->wal[i], moment->label_ms, as_, live_.has_sql};
+        why = TRY_OR_EXIT(sql::rewind(*rewind_, sql::Rewind::Step::Check, caller_));
+    }
+    if (why.empty()) return kDone;
+    rewind_.reset();
+    left_out_.push_back("its PostgreSQL database, because " + why);
+    return kDone;
+}
+
+std::string ApplicationRestore::creation() const {
+    return fmt::format("&op=create&paused=1&quota={}&script_timeout={}ms&host={}&names={}",
+                       saved_.bytes_max, saved_.script_ms, saved_.host,
+                       is_copy() ? "" : http::percent_encoded(join_text(saved_.names, ",")));
+}
+
+// A file that has not changed stays, with its tags and its older versions.
+Result<> ApplicationRestore::write_files(const std::string& bucket) {
+    const BucketChanges changes = TRY(changes_of(bucket));
+    for (const std::string& path : changes.stale) {
+        const resp::Value reply = TRY(cluster_.link().ask(api::FileDelete{path}));
+        if (reply.is_error()) return refusal(reply);
+    }
+    for (const std::string& path : changes.encrypted)
+        left_out_.push_back("the encrypted file " + shown(path));
+    Job job = job_for(bucket);
+    job.kept_paths = &changes.kept;
+    auto fetched = fetch_files(job);
+    if (!fetched && fetched.error().code == Errc::NotFound) return {};  // the bucket is newer
+    return add(files_, std::move(fetched));
+}
+
+// An outbox would otherwise skip the rows that it has delivered since the moment.
+Result<> ApplicationRestore::write_bookmarks() {
+    const Records owner = TRY(source_.records_of(kv::Facet::Queues));
+    const auto copy = [this](std::string_view key, const queue::Number&) -> Result<> {
+        Job job = job_for(std::string(key.substr(1)));
+        for (const bool only_defines : {true, false}) {
+            job.only_defines = only_defines;
+            TRY(fetch_queue(job));
+        }
+        return {};
+    };
+    return owner.for_each<queue::Number>(
+        key_of(queue::Kind::QueueName, "sql/" + name_ + "/outbox/"), copy);
+}
+
+// The files come first, so that the notifications of their bucket go with the present queues.
+Result<int> ApplicationRestore::write(const SavedKeys& keys) {
+    TRY(find_in_cluster());
+    if (live_.database == 0)
+        return fail(Errc::Conflict, "the application has been deleted meanwhile");
+    if (rewind_) TRY_OR_EXIT(sql::rewind(*rewind_, sql::Rewind::Step::Stop, caller_));
+    for (const std::string& bucket : buckets_)
+        TRY(write_files(bucket));
+    for (bool is_clear = false; !is_clear;)
+        is_clear = TRY(ask("POST", "&op=clear")).boolean("done");
+    TRY(import_keys(keys, false));
+    for (const std::string& host : hosts_)
+        TRY(add(messages_, fetch_virtual_host(job_for(host))));
+    for (const std::string& name : topics_) {
+        Job job = job_for(name);
+        job.group_named = [this](const std::string& group) {
+            return !is_copy() || group.starts_with(users::topic_prefix_of(name_)) ? renamed(group)
+                                                                                  : "";
+        };
+        TRY(add(records_, fetch_topic(job)));
+    }
+    if (rewind_) {
+        if (rewind_->owns_server) TRY(write_bookmarks());
+        TRY(ask("POST", "&op=set&sql=1"));
+        notes_.push_back(TRY_OR_EXIT(sql::rewind(*rewind_, sql::Rewind::Step::Start, caller_)));
+    }
+    if (!is_new_) TRY(ask("POST", "&op=set&paused=0"));
+    return kDone;
+}
+
+void ApplicationRestore::print(uint64_t keys) {
+    std::ranges::sort(left_out_);
+    left_out_.erase(std::ranges::unique(left_out_).begin(), left_out_.end());
+    std::ranges::move(source_.notes(), std::back_inserter(notes_));
+    if (!left_out_.empty())
+        notes_.push_back("this is left out: " + join_first(left_out_, kThingsNamed));
+    if (is_new_ && !options_.dry_run)
+        notes_.push_back(fmt::format(
+            "{0} is paused, and its buckets have no policies or rules. To use it, run asterias app set {0} --no-paused, and asterias app password {0} for its variables",
+            as_));
+    for (const std::string& note : notes_)
+        caller_.tell(note);
+    if (caller_.json) {
+        print_json(json::Object()
+                       .add("id", source_.id())
+                       .add("kind", "application")
+                       .add("name", as_)
+                       .add("dry_run", options_.dry_run)
+                       .add("keys", keys)
+                       .add("messages", messages_)
+                       .add("records", records_)
+                       .add("files", files_)
+                       .add("sql", rewind_.has_value())
+                       .add("left_out", json::Array::of(left_out_))
+                       .add("notes", json::Array::of(notes_)));
+        return;
+    }
+    const std::string what = fmt::format("the application {} from {}{}", as_, source_.title(),
+                                         rewind_ ? " with its PostgreSQL server" : "");
+    const std::string text =
+        options_.dry_run ? "Would restore " + what + ". Nothing was changed."
+                         : fmt::format("Restored {}: {}, {}, {} and {}.", what,
+                                       count_text(keys, "key"), count_text(messages_, "message"),
+                                       count_text(records_, "record"), count_text(files_, "file"));
+    std::puts(text.c_str());
+}
+
+Result<int> ApplicationRestore::run() {
+    if (TRY(cluster_.level()) < std::to_underlying(kv::Level::Histories))
+        return fail(Errc::Conflict,
+                    "--app needs all nodes to be upgraded. Run asterias upgrade finalize first");
+    TRY(find_in_cluster());
+    is_new_ = live_.database == 0;
+    if (is_copy() && !is_new_)
+        return fail(Errc::Conflict,
+                    "the application " + as_ +
+                        " exists. Choose another name, or run asterias app delete " + as_ +
+                        " first");
+    if (!is_new_ && !options_.is_confirmed && !options_.dry_run)
+        return fail(
+            Errc::Conflict,
+            "this stops the application " + as_ +
+                " and replaces its present data; to do so, add --yes. With --as NAME, you get a copy instead");
+    TRY(find_in_source());
+    TRY(load());
+    const SavedKeys keys = TRY(save_keys(source_, saved_, options_));
+    TRY(check_data(keys));
+    if (const int code = TRY(check_sql()); code != kDone) return code;
+    if (!left_out_.empty() && !options_.partial)
+        return fail(Errc::Conflict, "nothing was changed. This cannot be restored: " +
+                                        join_first(left_out_, kThingsNamed) +
+                                        ". To restore the rest, add --partial");
+    if (!options_.dry_run) {
+        TRY(ask("POST", is_new_ ? creation() : "&op=set&paused=1"));
+        if (auto code = write(keys); code != kDone) {
+            caller_.tell(as_ + " is paused, and only partly restored. When the cause is fixed, " +
+                         (is_copy() ? "delete it, and repeat this command"
+                                    : "repeat this command with --yes") +
+                         (source_.moment() ? " and --to '" + source_.id() + "'" : ""));
+            return code;
+        }
+    }
+    print(keys.count);
+    return left_out_.empty() ? kDone : kCheckFailed;
+}
+
+}  // namespace
+}  // namespace asterias::app::fetch
+
+namespace asterias::app {
+
+Result<int> restore_application(const RestoreOptions& options, const Caller& caller) {
+    TRY(users::check_application_name(options.app));
+    if (!options.as.empty()) TRY(users::check_application_name(options.as));
+    // The newest moment may be one in the middle of an interrupted restore.
+    if (options.to.empty() && options.id.empty() &&
+        (options.as.empty() || options.as == options.app))
+        return fail(
+            Errc::InvalidArgument,
+            "name the state to which the application goes back, with --to TIME or --id BACKUP");
+    const auto source = TRY(fetch::open_records(options, caller));
+    BackupCluster cluster(TRY_OR_EXIT(Link::open(options.link, caller)), options);
+    auto code = fetch::ApplicationRestore(options, caller, *source, cluster).run();
+    if (!code && code.error().code == Errc::NotFound)
+        return caller.fail(kCheckFailed, code.error().context);
+    return code;
+}
+
+}  // namespace asterias::app

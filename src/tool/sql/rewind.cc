@@ -1,0 +1,87 @@
+#include "tool/sql/rewind.h"
+
+#include <algorithm>
+
+#include "client/console/version.h"
+#include "facet/queue/api.h"
+#include "tool/sql/checks.h"
+#include "tool/sql/founding.h"
+
+namespace asterias::sql {
+namespace {
+
+std::string folder_of(const Rewind& wish) {
+    return files_of(wish.end.server) + std::to_string(wish.end.generation) + "/";
+}
+
+// Returns an empty text if there is none.
+SqlOutcome<std::string> base_before(Site& site, const Rewind& wish) {
+    const std::string folder = folder_of(wish);
+    std::string newest;
+    const std::vector<BaseBackup> all = TRY(site.backups(wish.end.server));
+    for (const BaseBackup& base : all)
+        if (base.path.starts_with(folder) && base.end.millis() <= wish.moment_ms)
+            newest = base.path;
+    return newest;
+}
+
+SqlOutcome<std::string> obstacle_to(Site& site, const Rewind& wish, const Servers& all) {
+    const Server *source = all.of_database(wish.end.server), *target = all.of_database(wish.as);
+    if (target && !wish.owns_server)
+        return "the database " + wish.as + " does not belong to the application";
+    if (source && (source->name != wish.end.server || source->databases.size() > 1))
+        return "its server has other databases";
+    if (!wish.end.is_exact) return "the server did not answer at that moment";
+    if (TRY(base_before(site, wish)).empty())
+        return "the backups of the server in this cluster do not reach back to that moment";
+    // A recovery stops only at a later record, and the later commits stay restorable.
+    if (source && source->find(Role::Primary))
+        if (const auto kept = site.try_archive(*source); !kept) return kept.error().context;
+    return "";
+}
+
+}  // namespace
+
+SqlOutcome<std::string> rewind(const Rewind& wish, Rewind::Step step, const app::Caller& caller) {
+    Site site(TRY(app::JobClient::make(wish.access, caller)), caller);
+    const Servers all = TRY(site.servers());
+    if (step == Rewind::Step::Check) return obstacle_to(site, wish, all);
+    const Server* present = all.of_database(wish.as);
+    Server server = present ? *present : Server{wish.as};
+    if (step == Rewind::Step::Stop) {
+        if (!present) return "";
+        if (present->find(Role::Primary)) TRY(site.checked(site.try_archive(server)));
+        TRY(begin_generation(site, server, wish.end.generation));
+        const std::vector<std::string> bookmarks = TRY(bookmarks_of(site, wish.as));
+        for (const std::string& queue : bookmarks)
+            TRY(site.ask(api::QueueDelete{queue}));
+        TRY(site.checked(site.files.remove_all(folder_of(wish) + "outbox/")));
+        return "";
+    }
+    Origin origin{
+        .base = TRY(base_before(site, wish)),
+        .at = "position " + std::to_string(wish.end.timeline) + " " + std::to_string(wish.end.lsn)};
+    if (origin.base.empty())
+        return site.fail(app::kCheckFailed, wish.end.server + " has lost its base backup");
+    if (!present) {
+        origin.server = wish.end.server;
+        if (const Server* source = all.of_database(origin.server))
+            for (const char* name : {"memory_bytes", "disk_bytes"})
+                server.settings.emplace(name, std::to_string(source->setting(name)));
+        TRY(found_server(site, server, origin));
+        return "the outboxes and subscriptions of its PostgreSQL server are off";
+    }
+    origin.former = wish.end.generation;
+    // This time, it keeps the progress that the outboxes had at the moment.
+    TRY(begin_generation(site, server, origin.former));
+    const uint64_t node = TRY(plan_copies(site, server, true));
+    TRY(site.checked(site.try_store(server.name, server.settings)));
+    TRY(start_first_copy(site, server, node, origin));
+    std::vector<std::string> former = TRY(forget_ended_programs(site, server.name));
+    TRY(await_primary(site, server.name, kRestoreTime));
+    TRY(finish_generation(site, server.name, std::move(former)));
+    return "PostgreSQL has the password of that time. If that has changed since, run asterias sql password " +
+           server.name;
+}
+
+}  // namespace asterias::sql

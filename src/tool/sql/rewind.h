@@ -1,0 +1,25 @@
+// tool/sql/rewind.h: takes one server back to a moment of the scheduled backups, from its archive in
+// the cluster. Threading: one thread.
+#pragma once
+
+#include "core/stream/types.h"
+#include "tool/sql/sql.h"
+
+namespace asterias::sql {
+
+struct Rewind {
+    enum class Step : uint8_t {
+        Check,  // returns why the server cannot go back, or an empty text
+        Stop,   // ends the present replicas, and deletes the progress of their outboxes
+        Start,  // returns a note for the operator
+    };
+    app::AccessOptions access;
+    stream::WalPosition end;
+    int64_t moment_ms = 0;
+    std::string as;            // the name of the restored server
+    bool owns_server = false;  // a server of that name may be replaced
+};
+
+SqlOutcome<std::string> rewind(const Rewind& wish, Rewind::Step step, const app::Caller& caller);
+
+}  // namespace asterias::sql

@@ -1,0 +1,59 @@
+"""An application goes back to a moment together with its PostgreSQL server."""
+import threading
+import urllib.parse
+
+import pytest
+from _programs import needs_sandbox
+from _secure import SecureCluster
+from _sql import Site, ask
+from _tap import PATIENCE, poll
+
+pytestmark = needs_sandbox
+
+
+@pytest.mark.soak("application_restore")
+def test_rows_keys_and_the_outbox_agree_after_a_restore_under_load(tmp_path):
+    """One application is copied and taken back with its PostgreSQL server (2 min)."""
+    with Site(SecureCluster(nodes=1)) as site, site.cluster.login.connect(site.nodes[0]) as root:
+        made = site.json("app", "create", "shop", "--sql")["variables"]
+        url, store, ending = made["DATABASE_URL"], str(tmp_path / "store"), threading.Event()
+        ask(url, "create table orders (n int)")
+        site.run("sql", "outbox", "shop", "--queue", "@shop/paid")
+        site.run("backup", "schedule", store, "--unencrypted")
+
+        def connect(variables):
+            client = site.cluster.login.connect(site.nodes[0])
+            client.call("AUTH", urllib.parse.urlsplit(variables["REDIS_URL"]).password)
+            return client
+
+        def sell():
+            with connect(made) as client:
+                while not ending.is_set():
+                    ask(url, "insert into orders values (1); insert into outbox (body) values ('')")
+                    client.call("INCR", "sold")
+
+        def books(variables):
+            with connect(variables) as client:
+                (rows,) = ask(variables["DATABASE_URL"], "select count(*) from orders")
+                return rows, int(client.call("GET", "sold"))
+
+        words = "restore", store, "--app", "shop"
+        seller = threading.Thread(target=sell)
+        seller.start()
+        try:
+            site.run("backup", "now")
+            plan = *words, "--to", "latest", "--dry-run"
+            moment = poll(lambda: site.json(*plan), PATIENCE, "a moment", ignoring=AssertionError)
+            site.run(*words, "--to", moment["id"], "--as", "staging")
+        finally:
+            ending.set()
+            seller.join()
+        site.run("app", "set", "staging", "--no-paused")
+        rows, keys = books(site.json("app", "password", "staging")["variables"])
+        assert rows - keys in (0, 1) and 0 < rows < books(made)[0]
+
+        site.run(*words, "--to", moment["id"], "--yes")
+        assert books(made) == (rows, keys)
+        poll(lambda: ask(url, "select count(*) from outbox") == [0], PATIENCE, "the outbox")
+        queue = root.call("QUEUE.INFO", "@shop/paid")
+        assert dict(zip(queue[::2], queue[1::2]))[b"ready"] == rows

@@ -1,0 +1,315 @@
+"""An application has a whole Redis, keeps its description, and is deleted or restored alone."""
+import json
+
+import _amqp
+import _etcd
+import _kafka
+import _mqtt
+import _s3
+import pika
+import pytest
+from _applications import App
+from _cli import REFUSED, USAGE
+from _cluster import Cluster
+from _resp import Error, attempt, encode, pipeline, refusal
+from _tap import PATIENCE, poll
+from _users import add_user, close, http_as, logged_in, operate, order, password_of
+
+pytestmark = pytest.mark.together
+
+COUNTER = """#!lua name=counter
+local n = 0
+redis.register_function('count', function() n = n + 1 return n end)"""
+
+
+@pytest.fixture(scope="module")
+def node():
+    doors = dict.fromkeys(("amqp", "kafka", "s3", "etcd", "mqtt"), True)
+    options = ["--busy-reply-threshold", "50"]
+    with Cluster(nodes=1, shards=2, keyspaces=["cache"], options=options, **doors) as cluster:
+        close(cluster)
+        yield cluster.nodes[0]
+        cluster.expect_alive()
+
+
+@pytest.fixture(scope="module")
+def shop(node):
+    return App(node, "shop")
+
+
+@pytest.fixture(scope="module")
+def blog(node):
+    return App(node, "blog")
+
+
+@pytest.fixture(scope="module")
+def root(node):
+    with logged_in(node, "root") as client:
+        yield client
+
+
+def who(node, *login):
+    with node.resp_client() as client:
+        reply = attempt(client, *login)
+        return str(reply).split()[0] if isinstance(reply, Error) else client.call("ACL", "WHOAMI")
+
+
+def post(node, query, **secrets):
+    return http_as(node, "root").ask("POST", "/v1/app?" + query, json.dumps(secrets).encode())
+
+
+def test_each_of_16_databases_is_its_own(shop, blog):
+    for app in shop, blog:
+        for number in reversed(range(16)):
+            pipeline(app.redis, ["SELECT", number], ["SET", "at", f"{app.name}{number}"])
+    for n in range(16):
+        own = b"shop%d" % n
+        assert shop.script(f"redis.call('SELECT', {n}) return redis.call('GET', 'at')") == own
+        lines = ["MULTI"], ["SELECT", n], ["GET", "at"], ["SELECT", 0], ["EXEC"]
+        assert pipeline(shop.redis, *lines)[-1][1] == own
+    shown = shop.redis.call("INFO", "keyspace").decode().split()[2:]
+    assert [line.split(",")[0] for line in shown] == [f"db{n}:keys=1" for n in range(16)]
+    assert poll(lambda: shop.row().get("keys"), PATIENCE, "the keys") == 16
+    assert [app.redis.call("CL.THROTTLE", "t", 0, 1, 99)[0] for app in (shop, blog)] == [0, 0]
+
+
+def test_only_a_user_with_all_rights_visits_an_application(node, shop):
+    add_user(node, "ann", "--role", "writer")
+    shop.redis.call("SET", "hidden", 1)
+    with logged_in(node, "root") as client:
+        client.call("SELECT", shop.row()["database"])
+        assert client.call("GET", "hidden") == b"1"
+        client.call("AUTH", "ann", password_of("ann"))
+        assert client.call("GET", "hidden") is None
+        assert "out of range" in refusal(client, "SELECT", shop.row()["database"])
+
+
+@pytest.mark.parametrize("key", ["a", "cache:a"])
+def test_functions_and_scripts_are_its_own(shop, blog, root, key):
+    shop.redis.call("FUNCTION", "LOAD", "REPLACE", COUNTER)
+    digest = shop.redis.call("SCRIPT", "LOAD", "return 7")
+    assert shop.redis.call("EVALSHA", digest, 1, key) == 7
+    for other in blog.redis, root:
+        assert "NOSCRIPT" in refusal(other, "EVALSHA", digest, 1, key)
+        assert "not found" in refusal(other, "FCALL", "count", 1, key)
+        other.call("FUNCTION", "LOAD", COUNTER)
+        for _ in range(9):
+            shop.redis.call("FCALL", "count", 1, key)
+        assert other.call("FCALL", "count", 1, key) < 9, "they share the variables of a library"
+        pipeline(other, ["FUNCTION", "FLUSH"], ["SCRIPT", "FLUSH"])
+    assert shop.redis.call("EVALSHA", digest, 1, key) == 7 and shop.redis.call("FUNCTION", "LIST")
+
+
+def test_it_has_its_own_script_time_and_ends_only_its_own_scripts(node, blog):
+    slow = App(node, "slow", "--script-timeout", "20ms")
+    assert "more than 20 ms" in str(slow.script("while true do end"))
+    order(node, "app", "set", "slow", "--script-timeout", "10min")
+    with slow.connect() as runner:
+        runner.send(encode("EVAL", "while true do end", 0))
+        poll(lambda: "BUSY" in str(attempt(blog.redis, "SET", "a", 1)), PATIENCE, "the script")
+        assert "NOTBUSY" in refusal(blog.redis, "SCRIPT", "KILL")
+        assert slow.redis.call("SCRIPT", "KILL") == "OK" and "killed" in str(runner.reply())
+
+
+def test_it_lists_and_ends_only_its_own_clients(shop, blog):
+    with shop.connect() as worker:
+        number = worker.call("CLIENT", "ID")
+        assert b"id=%d " % number in shop.redis.call("CLIENT", "LIST")
+        assert all(b"user=blog" in line for line in blog.redis.call("CLIENT", "LIST").splitlines())
+        assert [app.redis.call("CLIENT", "KILL", "ID", number) for app in (blog, shop)] == [0, 1]
+
+
+def test_it_turns_on_its_own_notifications(shop, blog):
+    setting = "notify-keyspace-events"
+    assert "letters" in refusal(shop.redis, "CONFIG", "SET", setting, "K role=admin")
+    assert shop.redis.call("CONFIG", "SET", setting, "E$") == "OK"
+    poll(lambda: shop.redis.call("CONFIG", "GET", setting)[1] == b"$E", PATIENCE, "the setting")
+    assert blog.redis.call("CONFIG", "GET", setting)[1] == b""
+    with shop.connect() as listener:
+        listener.call("PSUBSCRIBE", "*")
+
+        def heard():
+            blog.redis.call("SET", "foreign", 1)
+            shop.script("redis.call('SELECT', 5) redis.call('SET', 'own', 1)")
+            reply = listener.call("PING")
+            return reply[0] == b"pmessage" and reply[2:]
+
+        assert poll(heard, PATIENCE, "an event") == [b"__keyevent@5__:set", b"own"]
+
+
+def test_a_password_alone_finds_its_application(node, shop):
+    for name in "one", "two":
+        made = post(node, f"op=create&name={name}", secret=f"p@ss {name}")
+        assert f":p%40ss%20{name}@" in made["variables"]["REDIS_URL"]
+    post(node, "op=create&name=three", secret="p@ss one").refused(409, "same password")
+    for name, password in (b"shop", shop.password), (b"two", "p@ss two"), (b"one", "p@ss one"):
+        assert who(node, "AUTH", password) == name
+        assert who(node, "HELLO", 2, "AUTH", "default", password) == name
+    assert who(node, "AUTH", "shop-" + 40 * "0") == "WRONGPASS"
+
+
+def test_old_and_new_secrets_overlap_and_the_host_stays(node):
+    old = App(node, "wiki", "--host", "localhost")
+    new = App(node, "wiki", "--overlap", verb="password")
+    assert "@localhost:" in new.variables["REDIS_URL"]
+    for app in old, new:
+        assert who(node, "AUTH", app.password) == b"wiki" and app.s3.list_buckets()["Buckets"]
+    assert order(node, "app", "retire", "wiki")["retired"] == 2
+    assert [who(node, "AUTH", app.password) for app in (old, new)] == ["WRONGPASS", b"wiki"]
+    assert _s3.code_of(old.s3.list_buckets) == "InvalidAccessKeyId" and new.s3.list_buckets()
+
+
+def test_an_earlier_application_keeps_its_keys_and_password_in_an_upgrade(node, root):
+    for name, number in ("early", 5003), ("left", 6001), ("right", 6002):
+        rules = "on", ">" + password_of(name), "+@string", "+select", f"database={number}"
+        root.call("ACL", "SETUSER", name, *rules)
+    with logged_in(node, "early") as client:
+        client.call("SET", "kept", 1)
+        assert "out of range" in refusal(client, "SELECT", 1)
+    order(node, "app", "set", "early", "--upgrade")
+    with logged_in(node, "early") as client:
+        assert client.call("GET", "kept") == b"1" and client.call("SELECT", 1) == "OK"
+        assert "NOPERM" in refusal(client, "FUNCTION", "LIST")
+    assert "same database" in operate(node, "app", "set", "left", "--upgrade").stderr
+
+
+def test_no_name_has_two_owners(node, shop, blog, root):
+    root.call("FILE.CREATE", "photos")
+    for names, code, part in [
+        ("topic:*", REFUSED, "only one owner"),
+        ("lock:blog/*", REFUSED, "only one owner"),
+        ("bucket:photos", REFUSED, "--adopt"),
+        ("mqtt:#", USAGE, "a word and a separator"),
+        ("mqtt:@5000/#", USAGE, "uses this name itself"),
+        ("etcd:/asterias-sql/*", USAGE, "uses this name itself"),
+        ("photos", USAGE, "begins with bucket:"),
+    ]:
+        done = operate(node, "app", "set", "shop", "--names", names)
+        assert done.returncode == code and part in done.stderr, (names, done.stderr)
+    order(node, "app", "set", "shop", "--names", "topic:lent")
+    shop.connect().call("TOPIC.CREATE", "lent")
+    order(node, "app", "set", "shop", "--names", "none")
+    assert "NOPERM" in refusal(shop.connect(), "TOPIC.INFO", "lent")
+
+
+def test_an_application_with_every_feature_is_deleted_without_a_remainder(node, root):
+    names = "bucket:media vhost:/ topic:orders* mqtt:all/# etcd:/all/* lock:all/* service:all/*"
+    app = App(node, "all", "--names", names)
+    login = app.name, app.password
+    app.fill(1)
+    app.s3.put_object(Bucket="media", Key="a")
+    root.call("QUEUE.PUT", "sql/other/outbox/1", "kept")
+    with _amqp.connect(node.amqp, *login) as link:
+        link.channel().queue_declare("sq")
+        assert _amqp.refusal(link, lambda one: one.basic_get("sql/other/outbox/1"))[0] == 403
+    with app.kafka() as wire:
+        wire.create(name="orders")
+        poll(lambda: wire.produce("orders", _kafka.batch(b"x"))[0] == 0, PATIENCE, "a record")
+    root.call("TOPIC.CREATE", "shared")
+    root.call("TOPIC.COMMIT", "shared", "all.readers", "0:0")
+    device = _mqtt.eventually(node.mqtt, "device", login=login, clean=False, version=4)
+    assert device.subscribe("all/#") == 1
+    for topic in "all", "all/state":
+        device.publish(topic, "on", retain=True)
+    device.leave()
+    routes = _etcd.Routes(node.etcd)
+    token = poll(lambda: routes.login(*login), PATIENCE, "the etcd port", ignoring=_etcd.Refused)
+    etcd = _etcd.Routes(node.etcd, token)
+    etcd.put("/all/a", "1", lease=etcd.ask("lease/grant", {"TTL": 600})["ID"])
+    etcd.put("/all/b", "1")
+    with pytest.raises(_etcd.Refused):
+        etcd.put("/other")
+    lease = app.redis.call("LEASE.GRANT", 600_000)
+    app.redis.call("LOCK.ACQUIRE", "all/leader", lease)
+    assert "NOPERM" in refusal(app.redis, "LOCK.ACQUIRE", "other", lease)
+    app.redis.call("SERVICE.REGISTER", "all/web", "w1", "127.0.0.1", 80)
+    app.redis.call("SERVICE.LINK", "all/www", "all/web")
+    pipeline(app.redis, ["FUNCTION", "LOAD", COUNTER], ["MOVE", "large", 9])
+    row = app.row()
+    assert [row[kind] for kind in ("queues", "topics", "files", "others")] == [2, 2, 2, 7]
+
+    assert "all/leader is held" in post(node, "op=delete&name=all")["obstacle"]
+    root.call("LEASE.REVOKE", lease)
+    order(node, "app", "delete", "all", "--yes")
+    again = App(node, "all", "--names", names)  # it would be refused if anything were left
+    assert again.redis.call("FUNCTION", "LIST") == []
+    assert "all.readers" not in str(root.call("TOPIC.GROUPS", "shared"))
+    assert order(node, "mqtt", "list")["sessions"] == []
+    assert int(order(node, "etcd", "status")["leases"]) == 0
+    assert "kept" in str(root.call("QUEUE.TAKE", "sql/other/outbox/1"))
+
+
+def books_of(app):
+    client, name = app.connect(), app.name
+    files = app.s3.list_objects_v2(Bucket=name)["Contents"]
+    with app.amqp() as link:
+        channel = link.channel()
+        messages = channel.queue_declare("paid", passive=True).method.message_count
+    return {
+        "keys": client.call("INFO", "keyspace"),
+        "values": [client.call("HGETALL", "cache:big").count(b"v"), client.call("GET", "sum")],
+        "functions": client.call("FUNCTION", "LIST"),
+        "messages": messages,
+        "bindings": len(client.call("EXCHANGE.BINDINGS", f"@{name}/events")),
+        "files": {one["Key"]: one["ETag"] for one in files},
+        "groups": str(client.call("TOPIC.GROUPS", f"{name}.log")).replace(name, ""),
+    }
+
+
+@pytest.mark.parametrize("how", ["by-hand", "scheduled"])
+def test_one_application_is_restored_beside_its_neighbour(node, blog, tmp_path, how):
+    app, store = App(node, how), tmp_path / "store"
+
+    def pay(number):
+        app.redis.call("INCR", "sum")
+        app.redis.call("EXCHANGE.PUBLISH", f"@{how}/events", "", "paid")
+        app.redis.call("TOPIC.APPEND", f"{how}.log", "paid")
+        app.redis.call("TOPIC.COMMIT", f"{how}.log", f"{how}.readers", f"0:{number}")
+        for key in "last", f"bill-{number}":
+            app.s3.put_object(Bucket=how, Key=key, Body=100_000 * bytes([number]))
+        blog.redis.call("SET", "paid", number)
+
+    app.fill(1)
+    app.redis.call("QUEUE.CREATE", f"@{how}/paid")
+    app.redis.call("EXCHANGE.BIND", f"@{how}/events", f"@{how}/paid", "")
+    app.redis.call("HSET", "cache:big", *(word for n in range(5000) for word in (n, "v")))
+    pipeline(app.redis, ["FUNCTION", "LOAD", COUNTER], ["MOVE", "large", 9])
+    pay(1)
+    before = books_of(app)
+    if how == "by-hand":
+        moment = "--id", order(node, "backup", store)["id"]
+    else:
+        order(node, "backup", "schedule", store, "--unencrypted")
+        order(node, "backup", "now")
+        planned = order(node, "restore", store, "--dry-run", "--app", how, "--as", "staging")
+        moment = "--to", planned["id"]
+    pay(2)
+    pipeline(app.redis, ["FUNCTION", "FLUSH"], ["MOVE", "sum", 3])
+    app.s3.delete_object(Bucket=how, Key="bill-1")
+    later, words = books_of(app), ("restore", store, "--app", how, *moment)
+    assert "--yes" in operate(node, *words).stderr
+
+    order(node, *words, "--as", "staging")
+    assert not order(node, "app", "list", "staging")["applications"][0]["enabled"]
+    order(node, "app", "set", "staging", "--no-paused")
+    assert books_of(App(node, "staging", verb="password")) == before != later == books_of(app)
+    order(node, "app", "delete", "staging", "--yes")
+
+    order(node, *words, "--yes")
+    assert books_of(app) == before and blog.redis.call("GET", "paid") == b"2"
+
+
+def test_a_restore_changes_nothing_if_a_part_cannot_come_back(node, tmp_path):
+    app = App(node, "late")
+    with app.amqp() as link:
+        channel = link.channel()
+        channel.confirm_delivery()
+        channel.exchange_declare("x", "x-delayed-message", arguments={"x-delayed-type": "direct"})
+        channel.basic_publish("x", "", b"", pika.BasicProperties(headers={"x-delay": 9_000_000}))
+    order(node, "backup", tmp_path / "store")
+    app.redis.call("SET", "newer", 1)
+    words = "restore", tmp_path / "store", "--app", "late", "--id", "latest", "--yes"
+    assert "1 message in delayed exchanges" in operate(node, *words).stderr
+    assert app.redis.call("GET", "newer") == b"1"
+    assert operate(node, *words, "--partial").returncode == 4
+    assert app.connect().call("GET", "newer") is None
