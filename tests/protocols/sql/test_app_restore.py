@@ -19,7 +19,9 @@ def test_rows_keys_and_the_outbox_agree_after_a_restore_under_load(tmp_path):
         url, store, ending = made["DATABASE_URL"], str(tmp_path / "store"), threading.Event()
         ask(url, "create table orders (n int)")
         site.run("sql", "outbox", "shop", "--queue", "@shop/paid")
-        site.run("backup", "schedule", store, "--unencrypted")
+        (tmp_path / "phrase").write_text("a long enough phrase")
+        phrase = "--passphrase-file", str(tmp_path / "phrase")
+        site.run("backup", "schedule", store, *phrase)
 
         def connect(variables):
             client = site.cluster.login.connect(site.nodes[0])
@@ -37,7 +39,7 @@ def test_rows_keys_and_the_outbox_agree_after_a_restore_under_load(tmp_path):
                 (rows,) = ask(variables["DATABASE_URL"], "select count(*) from orders")
                 return rows, int(client.call("GET", "sold"))
 
-        words = "restore", store, "--app", "shop"
+        words = "restore", store, *phrase, "--app", "shop"
         seller = threading.Thread(target=sell)
         seller.start()
         try:
