@@ -165,6 +165,9 @@ await claim(
     const [, password] = /REDIS_URL=.*?kiosk:(.*?)@/.exec(await dialog.locator("pre").innerText());
     await audit();
     await press("Done");
+    await press("Secrets kiosk");
+    await press("Issue");
+    await press("Done");
     await press("Quota kiosk");
     await confirm("Save", { Quota: "2 gb" });
     await see("of 2 GiB", card("In use"));
@@ -175,6 +178,9 @@ await claim(
     await see("kiosk.sales", card("Topics"));
     assert.doesNotMatch((await offered().allInnerTexts()).join(), /SQL|Jobs|Flows|Services|Agents/);
     await signIn("ann", places.password, "#apps");
+    await press("Retire kiosk");
+    await confirm("Retire");
+    await see("Retired the old secrets of kiosk");
     await press("Delete kiosk");
     await confirm("Delete", { "Type its name to confirm": "kiosk" });
     await see("There is no application");

@@ -8,6 +8,7 @@ import {
   badge,
   button,
   card,
+  checkbox,
   dialog,
   empty,
   field,
@@ -27,7 +28,7 @@ const QUOTA_HINT = "For example 10 GiB, for keys, messages and files together. E
 const apps = new Source((after) => look("app", { after }), 5e3);
 
 async function issue(query) {
-  const { name, variables } = await order("app", { ...query, host: location.hostname });
+  const { name, variables } = await order("app", { ...query, reached: location.hostname });
   const lines = Object.entries(variables).map((pair) => `${pair.join("=")}\n`);
   revealSecret(`Variables of ${name}`, lines.join(""));
 }
@@ -39,7 +40,7 @@ const create = () =>
     body: [
       h(
         "p",
-        "It gets a login, a Redis database, a virtual host, a bucket and a prefix for topics.",
+        "It gets a login, 16 Redis databases, a virtual host, a bucket and a prefix for topics.",
       ),
       field("Name", input("name", { required: true, placeholder: "shop" })),
       field("Quota", input("quota"), QUOTA_HINT),
@@ -62,6 +63,35 @@ const setQuota = ({ name, quota }) =>
       await order("app", { op: "set", name, quota: parseSize(form.quota) });
       await apps.refresh();
       return `Saved the quota of ${name}.`;
+    },
+  });
+
+const renew = ({ name, sql }) =>
+  dialog({
+    title: `New secrets for ${name}`,
+    verb: "Issue",
+    body: [
+      h("p", "It gets a new password and a new access key."),
+      checkbox("overlap", "Let the old ones work until I retire them", true),
+      sql && h("p.soft", "The password of its PostgreSQL database stays."),
+    ],
+    async submit({ overlap }) {
+      await issue({ op: "password", name, overlap: overlap ? 1 : 0 });
+      apps.refresh();
+      return `Issued new secrets for ${name}.`;
+    },
+  });
+
+const retire = ({ name }) =>
+  dialog({
+    title: `Retire the old secrets of ${name}`,
+    verb: "Retire",
+    danger: true,
+    body: h("p", "Afterwards, only its newest password and access key can log in."),
+    async submit() {
+      await order("app", { op: "retire", name });
+      await apps.refresh();
+      return `Retired the old secrets of ${name}.`;
     },
   });
 
@@ -110,7 +140,14 @@ function appRow(app) {
     ],
     ...(app.error ? [h("span.stored", sentence(app.error)), "–", "–", "–", "–"] : figures),
     link(href("clients", { user: name }), count(app.connections)),
-    actions(may("edit_users") && [act("Quota", setQuota), act("Delete", remove)]),
+    actions(
+      may("edit_users") && [
+        act("Quota", setQuota),
+        act("Secrets", renew),
+        app.passwords > 1 && act("Retire", retire),
+        act("Delete", remove),
+      ],
+    ),
   ];
 }
 
