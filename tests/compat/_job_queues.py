@@ -1,16 +1,21 @@
 """What bullmq.py and rq_suite.py share: a suite runs against one partition and against eight, and
 the second run may fail no test that the first one passes."""
+import asyncio
 import contextlib
+import multiprocessing
 import pathlib
 import socket
 import subprocess
 import sys
+import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 
 import _sandbox
 from _background import Child
 from _cluster import HOST, ROOT, Cluster
+from _resp import encode
+from _secure import SecureCluster
 from _table import record
 from _tap import poll
 
@@ -22,9 +27,47 @@ def is_listening():
         return probe.connect_ex((HOST, PORT)) == 0
 
 
+async def relay(address, tls, password):
+    """The suites cannot log in, so this opens TLS and sends the password for each connection."""
+
+    async def copy(reader, writer):
+        with contextlib.suppress(OSError), contextlib.closing(writer):
+            while data := await reader.read(1 << 16):
+                writer.write(data)
+                await writer.drain()
+
+    async def serve(from_client, to_client):
+        from_node, to_node = await asyncio.open_connection(*address, ssl=tls)
+        to_node.write(encode("AUTH", password))
+        assert await from_node.readline() == b"+OK\r\n"
+        await asyncio.gather(copy(from_client, to_node), copy(from_node, to_client))
+
+    await (await asyncio.start_server(serve, HOST, PORT)).serve_forever()
+
+
+@contextlib.contextmanager
+def application(nodes):
+    with SecureCluster(nodes=nodes) as cluster:
+        url = cluster.operator.asks("app", "create", "suite")["variables"]["REDIS_URL"]
+        way = cluster.nodes[0].resp, cluster.login.tls, urllib.parse.urlsplit(url).password
+        child = multiprocessing.get_context("fork").Process(target=lambda: asyncio.run(relay(*way)))
+        child.start()
+        try:
+            poll(is_listening, 30, "the relay listens")
+            yield
+        finally:
+            child.kill()
+            child.join()
+        cluster.expect_alive()
+
+
 @contextlib.contextmanager
 def server(layout, nodes):
-    """`layout` is a number of partitions, or "redis"."""
+    """`layout` is a number of partitions, "app" or "redis"."""
+    if layout == "app":
+        with application(nodes):
+            yield
+        return
     if layout == "redis":
         with Child(["redis-server", "--port", str(PORT), "--save", ""], stdout=subprocess.DEVNULL):
             poll(is_listening, 30, "Redis listens")
@@ -45,7 +88,7 @@ def options(name, needed, usage):
         if option not in found:
             sys.exit(usage)
         found[option] = value
-    numbers = [one for one in found["against"].split(",") if one != "redis"] + [found["nodes"]]
+    numbers = set(found["against"].split(",")) - {"app", "redis"} | {found["nodes"]}
     if not all(number.isdigit() for number in numbers):
         sys.exit(usage)
     if not pathlib.Path(found[name], needed).exists():

@@ -6,7 +6,8 @@ namespace that has only loopback. CHECKOUT is taskforcesh/bullmq at the tag v6.2
 have installed the packages and run `npm run pretest`. Its default tests leave out those with fixed
 addresses.
 
-  against=LIST  one run for each number of partitions, or `redis` for the installed Redis (1,8)
+  against=LIST  one run for each number of partitions, `app` for an application's login with TLS,
+                or `redis` for the installed Redis (1,8)
   only=WORDS    only the files whose names contain one of these words, separated by commas
   nodes=N       the size of the cluster (3)
 

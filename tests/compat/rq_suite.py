@@ -5,7 +5,8 @@ Runs the tests of RQ against $ASTERIAS, in a network namespace that has only loo
 rq/rq at the tag v2.10. It needs the modules click, croniter, psutil and redis. The tests that name
 other hosts are left out, and so are those that RQ marks as slow, unless RUN_SLOW_TESTS_TOO is set.
 
-  against=LIST  one run for each number of partitions, or `redis` for the installed Redis (1,8)
+  against=LIST  one run for each number of partitions, `app` for an application's login with TLS,
+                or `redis` for the installed Redis (1,8)
   only=WORDS    only the tests whose names contain one of these words, separated by commas
   nodes=N       the size of the cluster (3)
 
