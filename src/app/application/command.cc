@@ -71,7 +71,8 @@ std::expected<std::string, int> provide_sql(Invocation& call, bool exists,
     if (!exists && !wants_sql(call.arguments)) return "";
     if (exists && call.arguments.flag("overlap")) {
         call.caller.tell(
-            "keep the present DATABASE_URL, because a role of PostgreSQL has only one password. asterias sql password replaces it");
+            "keep the present DATABASE_URL, because a role of PostgreSQL has only one "
+            "password. asterias sql password replaces it");
         return "";
     }
     const auto on_created = [&] { exists = note_sql(call, true).has_value(); };
@@ -337,17 +338,18 @@ Parameter quota_parameter() {
 }
 
 Parameter host_parameter() {
-    return {
-        .name = "host",
-        .help =
-            "Host name for the variables, such as that of a load balancer, or none for the node that is asked; the application keeps it"};
+    return {.name = "host",
+            .help =
+                "Host name for the variables, such as that of a load balancer, or none "
+                "for the node that is asked; the application keeps it"};
 }
 
 Parameter names_parameter() {
-    return {
-        .name = "names",
-        .help =
-            "All further names that it owns, or none. Example: 'bucket:media, vhost:/, topic:orders*, mqtt:shop/#, etcd:/shop/*, lock:shop/*, service:shop/*'"};
+    return {.name = "names",
+            .help =
+                "All further names that it owns, or none. Example: 'bucket:media, "
+                "vhost:/, topic:orders*, mqtt:shop/#, etcd:/shop/*, lock:shop/*, "
+                "service:shop/*'"};
 }
 
 std::vector<Parameter> with_variable_parameters(std::vector<Parameter> all) {

@@ -229,7 +229,8 @@ port::Task<Result<bool>> check_given_password(const AdminTarget& target, std::st
             co_return fail(
                 Errc::Conflict,
                 other +
-                    " has the same password, so a Redis client that sends no name could reach the wrong keys. Choose another password");
+                    " has the same password, so a Redis client that sends no name could reach "
+                    "the wrong keys. Choose another password");
     }
     co_return is_finalized(target) && given < users::kGivenPasswordsMax;
 }

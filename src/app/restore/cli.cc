@@ -37,9 +37,9 @@ Result<> check_exclusions(const RestoreOptions& options) {
                      {"--cancel", options.cancel},
                      {"--only-users", options.only_users}}));
     if (options.paused && options.names_one_thing())
-        return fail(
-            Errc::InvalidArgument,
-            "--paused stops a whole cluster, so it excludes --app, --file, --bucket, --queue and --topic");
+        return fail(Errc::InvalidArgument,
+                    "--paused stops a whole cluster, so it excludes --app, --file, --bucket, "
+                    "--queue and --topic");
     if (options.release && (options.names_one_thing() ||
                             !(options.target + options.keyspace + options.id + options.to).empty()))
         return fail(
@@ -139,9 +139,9 @@ void declare_restore(cli::Command& command) {
     command.option(
         "--cancel", options.cancel,
         "Delete what unfinished restores have written; their keyspaces are then empty and usable");
-    command.option(
-        "--partial", options.partial,
-        "Restore files or topics although the backup lacks some of their keyspaces, or an application although a part of it cannot be restored");
+    command.option("--partial", options.partial,
+                   "Restore files or topics although the backup lacks some of their "
+                   "keyspaces, or an application although a part of it cannot be restored");
     command.option("--without-users", options.without_users,
                    "Keep the users and the certificate authority of the cluster as they are");
     command.option("--only-users", options.only_users,

@@ -1,5 +1,5 @@
-// edge/application/small_holdings.h: what an application has apart from its keys, queues, topics and
-// files. Errors: those of AdminRunner. Threading: one shard. `admin_runner` outlives each task.
+// edge/application/small_holdings.h: what an application has apart from its keys, queues, topics
+// and files. Errors: those of AdminRunner. Threading: one shard. `admin_runner` outlives each task.
 #pragma once
 
 #include "edge/application/holdings.h"

@@ -39,7 +39,8 @@ Translation translate(const resp::CommandSpec& spec, const resp::Request& reques
                       uint16_t database, const TranslateLimits& limits) {
     Translation answer = kParsers[static_cast<size_t>(spec.id)]({spec, request, database, limits});
     if (auto* made = std::get_if<Translated>(&answer)) {
-        // An administrator who visits an application can manage its functions, and flush its scripts.
+        // An administrator who visits an application can manage its functions, and flush its
+        // scripts.
         if (spec.group == resp::CommandGroup::Scripting && is_application_database(database) &&
             (limits.application == 0 ? (spec.container == resp::CommandId::Function ||
                                         spec.id == resp::CommandId::ScriptFlush)

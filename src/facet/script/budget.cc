@@ -35,13 +35,13 @@ void TimedHost::spend(uint64_t work) {
     const Duration ahead = milliseconds(host.clock ? work / kWorkInMillisecond : 0);
     if (taken + ahead <= milliseconds(limits.script_timeout_ms)) return;
     host.timed_out = true;
-    throw Aborted{error_of(
-        "ERR " + std::string(activity_) + " timeout: nothing was done, because it " +
-        "ran for more than " + std::to_string(limits.script_timeout_ms) +
-        " ms (script-timeout). Let it do less at a time, or raise the setting" +
-        (scope == 0
-             ? ""
-             : ". An application gets a tenth of it, unless asterias app set --script-timeout gives it another time"))};
+    throw Aborted{
+        error_of("ERR " + std::string(activity_) + " timeout: nothing was done, because it " +
+                 "ran for more than " + std::to_string(limits.script_timeout_ms) +
+                 " ms (script-timeout). Let it do less at a time, or raise the setting" +
+                 (scope == 0 ? ""
+                             : ". An application gets a tenth of it, unless asterias app set "
+                               "--script-timeout gives it another time"))};
 }
 
 double TimedHost::seconds_used() const {

@@ -84,8 +84,8 @@ inline std::string instance_of(const std::string& digest, uint16_t scope) {
     return scope == 0 ? digest : digest + std::to_string(scope);
 }
 
-// Takes the key of an item of Space::Scripts. If that belongs to the libraries of the scope, returns
-// the key that it would have among the shared libraries.
+// Takes the key of an item of Space::Scripts. If that belongs to the libraries of the scope,
+// returns the key that it would have among the shared libraries.
 std::optional<std::string_view> as_shared_library(std::string_view key, uint16_t scope);
 
 // For a command about stored scripts in a transaction on keys of another keyspace.

@@ -328,9 +328,11 @@ void ApplicationRestore::print(uint64_t keys) {
     if (!left_out_.empty())
         notes_.push_back("this is left out: " + join_first(left_out_, kThingsNamed));
     if (is_new_ && !options_.dry_run)
-        notes_.push_back(fmt::format(
-            "{0} is paused, and its buckets have no policies or rules. To use it, run asterias app set {0} --no-paused, and asterias app password {0} for its variables",
-            as_));
+        notes_.push_back(
+            fmt::format("{0} is paused, and its buckets have no policies or rules. To use it, run "
+                        "asterias app set {0} --no-paused, and asterias app password {0} for its "
+                        "variables",
+                        as_));
     for (const std::string& note : notes_)
         caller_.tell(note);
     if (caller_.json) {
@@ -370,10 +372,10 @@ Result<int> ApplicationRestore::run() {
                         " exists. Choose another name, or run asterias app delete " + as_ +
                         " first");
     if (!is_new_ && !options_.is_confirmed && !options_.dry_run)
-        return fail(
-            Errc::Conflict,
-            "this stops the application " + as_ +
-                " and replaces its present data; to do so, add --yes. With --as NAME, you get a copy instead");
+        return fail(Errc::Conflict,
+                    "this stops the application " + as_ +
+                        " and replaces its present data; to do so, add --yes. With --as NAME, you "
+                        "get a copy instead");
     TRY(find_in_source());
     TRY(load());
     const SavedKeys keys = TRY(save_keys(source_, saved_, options_));

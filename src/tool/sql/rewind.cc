@@ -80,7 +80,8 @@ SqlOutcome<std::string> rewind(const Rewind& wish, Rewind::Step step, const app:
     std::vector<std::string> former = TRY(forget_ended_programs(site, server.name));
     TRY(await_primary(site, server.name, kRestoreTime));
     TRY(finish_generation(site, server.name, std::move(former)));
-    return "PostgreSQL has the password of that time. If that has changed since, run asterias sql password " +
+    return "PostgreSQL has the password of that time. If that has changed since, run "
+           "asterias sql password " +
            server.name;
 }
 

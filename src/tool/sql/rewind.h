@@ -1,5 +1,5 @@
-// tool/sql/rewind.h: takes one server back to a moment of the scheduled backups, from its archive in
-// the cluster. Threading: one thread.
+// tool/sql/rewind.h: takes one server back to a moment of the scheduled backups, from its archive
+// in the cluster. Threading: one thread.
 #pragma once
 
 #include "core/stream/types.h"

@@ -1,6 +1,6 @@
 // core/users/owners/claims.h: the names that belong to an application, apart from its databases.
-// A claim is written as KIND:NAME or KIND:PREFIX*. Rights, the quota, the list, the deletion and the
-// restore of an application all follow from its claims. Threading: pure functions.
+// A claim is written as KIND:NAME or KIND:PREFIX*. Rights, the quota, the list, the deletion and
+// the restore of an application all follow from its claims. Threading: pure functions.
 #pragma once
 
 #include "core/users/users.h"
