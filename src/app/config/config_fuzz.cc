@@ -2,8 +2,10 @@
 // the same settings again.
 #include <cstdint>
 #include <string>
+#include <tuple>
 
 #include "app/config/load.h"
+#include "app/config/networks.h"
 #include "app/config/toml_document.h"
 #include "base/check.h"
 
@@ -11,6 +13,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias;
     config::Said said;
     said.file = {"f", std::string(reinterpret_cast<const char*>(data), size)};
+    config::Links links;
+    links.read(said.file->text);
+    std::ignore = config::InsideNetworks::parse("auto")->has({}, links);
+    std::ignore = config::InsideNetworks::parse(said.file->text);
+    std::ignore = config::read_public_ports(said.file->text);
     if (const auto document = config::read_toml(said.file->text, "f"))
         CHECK(json::parse(Bytes::copy(document->json)), "a document is JSON");
     const config::Loaded once = config::load(said);

@@ -4,6 +4,7 @@
 #include <array>
 #include <initializer_list>
 
+#include "app/config/networks.h"
 #include "app/config/ports.h"
 #include "base/check.h"
 #include "edge/proxy/ingress/listeners.h"
@@ -34,6 +35,7 @@ public:
 
     std::vector<std::string> run() {
         addresses();
+        publication();
         tls();
         users();
         limits();
@@ -122,6 +124,35 @@ private:
                  "mqtt-websocket-port needs mqtt-port; set that one, too");
     }
 
+    void publication() {
+        const auto& s = settings_;
+        if (!names_a_machine(s.public_host))
+            find(
+                {"public-host"},
+                said("public-host") + " '" + s.public_host +
+                    "' is not the name or address of one machine. Give it without a port, and list ports that differ in public-ports");
+        if (s.public_host.empty() && !s.public_ports.empty())
+            find({"public-ports", "public-host"},
+                 said("public-ports") + " needs public-host; set that one, too");
+        if (!s.public_host.empty() && !s.kafka.advertise.empty())
+            find({"kafka-advertise", "public-host"},
+                 said("kafka-advertise") +
+                     " gives all Kafka clients one address, so it contradicts " +
+                     said("public-host") + ". Leave kafka-advertise out");
+        const auto is_own = [all = all_ports()](uint16_t port) {
+            return std::ranges::any_of(all, [port](const auto& one) { return one.second == port; });
+        };
+        // The cluster may store the offsets of further ports, so an unknown port is no error.
+        const auto pairs = read_public_ports(s.public_ports).value();
+        for (const auto [published, own] : pairs)
+            if (is_own(published) && !is_own(own) &&
+                own != s.resp_port + s.gateway.cluster_port_offset &&
+                own != s.resp_port + s.gateway.sentinel_port_offset)
+                find({"public-ports"}, said("public-ports") +
+                                           " takes the published port first, so write " +
+                                           std::to_string(own) + ":" + std::to_string(published));
+    }
+
     static constexpr size_t kNeededPorts = 3;  // they come first: resp-port, http-port, peer-port
     std::vector<std::pair<const char*, uint16_t>> all_ports() const {
         std::vector<std::pair<const char*, uint16_t>> all;
@@ -171,7 +202,8 @@ private:
         const auto& s = settings_;
         if (is_loopback(s.host) || s.insecure || s.secure || doubted("join-token")) return;
         std::string missing;
-        if (s.tls_cert.empty() && !doubted("tls-cert")) missing += " tls-cert and tls-key,";
+        if (s.tls_cert.empty() && !s.is_tls_optional() && !doubted("tls-cert"))
+            missing += " tls-cert and tls-key,";
         if (s.users.empty() && !doubted("users")) missing += " [users] in the file,";
         if (!s.private_network && !doubted("private-network")) missing += " private-network,";
         if (missing.empty()) return;
@@ -194,6 +226,10 @@ private:
                  said("tls-cert") + " and " + said("tls-key") + " go together, but " +
                      (s.tls_key.empty() ? "the key" : "the certificate") +
                      " is missing. Give its file with " + missing + ", or leave both out.");
+        if (!s.tls_client_ca.empty() && s.is_tls_optional())
+            find({"client-tls", "tls-client-ca"},
+                 with_value("client-tls") + " would admit clients without the certificate that " +
+                     said("tls-client-ca") + " requires. Leave one of them out.");
         if (!s.tls_client_ca.empty() && s.tls_cert.empty() && !s.secure)
             find({"tls-client-ca", "tls-cert"},
                  said("tls-client-ca") + " works only with TLS, but " + said("tls-cert") +

@@ -16,7 +16,7 @@ std::optional<OpenWays> open_ways(const Settings& settings, const Protection& pr
         ways.emplace_back("any machine can join at the peer port, and read or change everything");
     if (stage == Stage::Mixed)
         ways.emplace_back("any machine can pose as a node at the peer port, without TLS");
-    if (stage != Stage::Closed && settings.tls_cert.empty())
+    if (stage != Stage::Closed && (settings.tls_cert.empty() || settings.is_tls_optional()))
         ways.emplace_back("the Redis port and the HTTP port serve clients without TLS");
     if (protection.needs_no_password && settings.users.empty() && !has_certificates)
         ways.emplace_back("clients need no password");

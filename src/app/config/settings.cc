@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "app/config/nearest.h"
+#include "app/config/networks.h"
 #include "base/ascii.h"
 #include "base/check.h"
 #include "base/units/units.h"
@@ -90,6 +91,16 @@ Result<std::string> checked_broker_address(std::string_view text) {
     return std::string(text);
 }
 
+Result<std::string> checked_public_ports(std::string_view text) {
+    TRY(read_public_ports(text));
+    return std::string(text);
+}
+
+Result<std::string> checked_inside(std::string_view text) {
+    TRY(InsideNetworks::parse(text));
+    return std::string(text);
+}
+
 Result<std::string> checked_domains(std::string_view text) {
     for (const std::string_view domain : http::items_of(text))
         if (domain.starts_with('.') || domain.ends_with('.') ||
@@ -136,6 +147,10 @@ const Row kRows[] = {
     {"Node", "s3-domain", Kind::Text, 0, 0, "", kStart, "Host names of the S3 port to which clients may prefix a bucket, as in BUCKET.s3.example.com, separated by commas; the certificates of a secured cluster include these names", AT(s3.domains), checked_domains},
     {"Node", "s3-lifecycle-day", Kind::Time, 100, 24 * kHour, "", kStart, "For tests: length of a day in the lifecycle rules that clients put through this node; those rules keep it, and other rules are not affected", AT(gateway.lifecycle_day)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this node, if it differs from host; if host means all addresses, clients are sent there too; a name is resolved for each new connection", AT(advertise)},
+    {"Node", "public-host", Kind::Text, 0, 0, "", kStart, "Host name or address at which clients outside of inside-networks reach this node, such as localhost for the published ports of a container; clients of Kafka, Sentinel, Redis Cluster and etcd are sent there", AT(public_host)},
+    {"Node", "public-ports", Kind::Text, 0, 0, "", kStart, "Ports that have another number at public-host, as PUBLISHED:OWN and separated by commas, such as 19092:9092", AT(public_ports), checked_public_ports},
+    {"Node", "inside-networks", Kind::Text, 0, 0, "", kStart, "Networks whose clients are not sent to public-host, separated by commas; auto means the subnets of the node without their routers, and ! excludes a network or an address", AT(inside_networks), checked_inside},
+    {"Node", "client-tls", Kind::Choice, 0, 0, "required|optional", kStart, "Whether clients need TLS in a secured cluster or with tls-cert; with optional, they still log in, but their passwords and data may cross the network unencrypted", AT(client_tls)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token from asterias init --secure or asterias secure token, with which a node with an empty directory joins a secured cluster; the value is never shown", AT(node.join_token), checked_token},
     {"Node", "zone", Kind::Text, 0, 0, "", kStart, "Rack or availability zone of the machine; the replicas of a keyspace are spread over zones", AT(node.zone)},
@@ -245,7 +260,7 @@ const Row kRows[] = {
     {"etcd port", "etcd-history", Kind::Time, 0, 87600 * kHour, "", kStart, "Age at which revisions are compacted, like etcd's periodic auto-compaction, or 0 for never", AT(etcd.history)},
     {"etcd port", "etcd-history-revisions", Kind::Number, 0, kMost, "", kStart, "Number of revisions that a compaction every 5 minutes keeps, like etcd's auto-compaction by revision, or 0 for no such compaction", AT(etcd.history_revisions)},
 
-    {"Kafka port", "kafka-advertise", Kind::Text, 0, 0, "", kStart, "HOST or HOST:PORT at which Kafka clients reach this node; by default, advertise or host with kafka-port", AT(kafka.advertise), checked_broker_address},
+    {"Kafka port", "kafka-advertise", Kind::Text, 0, 0, "", kStart, "HOST or HOST:PORT at which Kafka clients reach this node; by default, advertise or host with kafka-port; for clients in two networks, use public-host instead", AT(kafka.advertise), checked_broker_address},
     {"Kafka port", "kafka-create-topics", Kind::Choice, 0, 0, "yes|no", kStart, "Whether a topic is created when a Kafka client first asks for it", AT(kafka.create_topics)},
     {"Kafka port", "kafka-partitions", Kind::Number, 1, 1000, "", kStart, "Number of partitions of a new topic if the Kafka client does not choose one", AT(kafka.default_partitions)},
     {"Kafka port", "kafka-offsets-retention", Kind::Time, 0, 87600 * kHour, "", kStart, "Time after which the unused offsets of Kafka's consumer groups are deleted, or 0 for never; auto means 7 days, or never in a cluster that had consumer groups in version 0.2", AT(kafka.offsets_retention)},

@@ -45,6 +45,9 @@ struct Settings : edge::DoorSettings {
     uint32_t memtable_mib = 32;                   // engine write buffer
     uint64_t cache = 0;                           // of the engine; 0: a part of the memory
     bool salvage = false;
+    std::string public_host, public_ports, inside_networks = "auto";
+    std::string client_tls = "required";
+    bool is_tls_optional() const { return client_tls == "optional"; }
     bool insecure = false;
     bool private_network = false;
     std::string tls_cert, tls_key, tls_client_ca;  // PEM files; tls_cert: the Redis door speaks TLS

@@ -12,6 +12,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "core/catalogue/pause.h"
+#include "core/trust/trust.h"
 #include "edge/proxy/node/board.h"
 #include "edge/s3/door.h"
 #include "edge/s3/links.h"
@@ -193,6 +194,12 @@ Gateways::Gateways(Parts parts)
     std::optional<port::Address> broker;
     if (parts_.settings.kafka.address.port != 0) broker = broker_address(parts_.settings);
     add_broker_calls(parts_.node.calls(), parts_.node.cluster().access(), broker);
+    if (!parts_.settings.public_host.empty())
+        public_addresses_.emplace(parts_.settings, parts_.node.cluster().access(),
+                                  parts_.node.calls());
+    if (parts_.settings.is_tls_optional())
+        parts_.log.warn(
+            "client-tls is optional, so passwords and data may cross the network unencrypted");
     parts_.node.on_cursor([this](uint64_t cursor, CursorFound found) {
         place_of(cursor, [to = std::move(found)](Result<Cursors::Place> place) mutable {
             if (!place) return to(std::unexpected(place.error()));
@@ -267,7 +274,14 @@ edge::Doors& Gateways::open(ShardId shard) {
     client_lister_.emplace(parts_.runtime, gateway->about.node, list, parts_.node.calls());
     sample_timer_.emplace(home());
     sample_uses();
+    address_timer_.emplace(home());
+    if (public_addresses_) refresh_addresses();
     return *doors;
+}
+
+void Gateways::refresh_addresses() {
+    fetches_.spawn("serve.addresses", public_addresses_->refresh());
+    address_timer_->start(milliseconds(500), [this] { refresh_addresses(); });
 }
 
 std::expected<void, edge::Doors::Failure> Gateways::listen_on(ShardId shard) {
@@ -309,8 +323,8 @@ edge::About Gateways::about(ShardId shard) {
     about.evicted = &parts_.registry.counter("asterias_evicted_keys_total",
                                              "Keys deleted by the leaders on this node because "
                                              "their keyspace had reached its maximum size.");
-    about.replication = [this, &member] {
-        std::string out = port_lines(parts_.settings, clients_need_tls());
+    about.replication = [this, &member, shard] {
+        std::string out = port_lines(parts_.settings, sql_needs_tls(shard));
         out += "asterias_takes_writes:" + std::to_string(takes_writes_ ? 1 : 0) + "\r\n";
         for (const auto& [group, leader] : member.status().leaders)
             out += "asterias_group_" + to_string(group) + "_leader:" + to_string(leader) + "\r\n";
@@ -325,6 +339,7 @@ edge::About Gateways::about(ShardId shard) {
     about.find_cursor = std::bind_front(&Gateways::find_cursor, this, shard);
     about.ask_census = std::bind_front(&Gateways::ask_census, this, shard);
     about.layout = [&member] { return layout_of(member); };
+    if (public_addresses_) about.publication = &*public_addresses_;
     about.groups = [&member] { return groups_in_use(member); };
     about.ask_copies = std::bind_front(ask_copies, std::ref(member));
     about.is_of_default = [&member](std::string_view key) {
@@ -406,7 +421,16 @@ std::string Gateways::limit_metrics() {
 
 edge_http::Plain Gateways::plain_clients() const {
     if (parts_.tls->closed() || needs_certificates_) return edge_http::Plain::None;
+    if (parts_.settings.is_tls_optional()) return edge_http::Plain::All;
     return parts_.settings.tls_cert.empty() ? edge_http::Plain::All : edge_http::Plain::Loopback;
+}
+
+// A PostgreSQL server spans several nodes, so the setting client-tls of one does not apply to it.
+bool Gateways::sql_needs_tls(ShardId shard) const {
+    if (!parts_.settings.is_tls_optional()) return clients_need_tls();
+    return !parts_.settings.tls_cert.empty() ||
+           trust::trust_of(*parts_.node.member(shard).known_catalogue()).stage ==
+               trust::Stage::Closed;
 }
 
 edge::DoorHost Gateways::host(ShardId shard) {
@@ -423,8 +447,9 @@ edge::DoorHost Gateways::host(ShardId shard) {
     host.listen = std::bind_front(&Gateways::listen, this, shard);
     host.descriptors = parts_.limits.resp + parts_.limits.http;
     host.settings = parts_.settings;
-    if (std::string& names = host.settings.http.names; !parts_.settings.advertise.empty())
-        names += (names.empty() ? "" : ",") + parts_.settings.advertise;
+    for (const std::string& name : {parts_.settings.advertise, parts_.settings.public_host})
+        if (std::string& names = host.settings.http.names; !name.empty())
+            names += (names.empty() ? "" : ",") + name;
     host.settings.http.openapi_paths = admin_openapi_paths();
     host.settings.http.feature_routes.emplace_back(
         std::bind_front(edge_s3::add_link_route, host.settings.s3.address.port));
@@ -468,7 +493,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
         const catalogue::Keyspace* own = known->find(kv::row_of(kv::Facet::Etcd).keyspace);
         return own ? own->settings.bytes_max : 0;
     };
-    host.settings.sql.needs_tls = host.settings.etcd.needs_tls;
+    host.settings.sql.needs_tls = std::bind_front(&Gateways::sql_needs_tls, this, shard);
     return host;
 }
 
@@ -490,7 +515,8 @@ Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
             return spare() + closing;
         };
     const bool only_tls =
-        !parts_.settings.tls_cert.empty() || !parts_.settings.tls_client_ca.empty();
+        (!parts_.settings.tls_cert.empty() && !parts_.settings.is_tls_optional()) ||
+        !parts_.settings.tls_client_ca.empty();
     if (acceptor.is_never_encrypted) how.tls = nullptr;
     if (acceptor.is_never_encrypted || acceptor.serves_sites || (only_tls && !acceptor.encrypted))
         return parts_.runtime.listen(shard, address, std::move(how), std::move(acceptor.accept));
@@ -522,6 +548,7 @@ port::Task<> Gateways::close() {
     wal_.stop_listening();
     closing_ = true;
     sample_timer_.reset();
+    address_timer_.reset();
     port::Signal closed(home());
     size_t open = opened_.size();
     for (size_t i = 0; i < opened_.size(); ++i)

@@ -9,6 +9,7 @@
 #include "app/config/load.h"
 #include "app/server/census.h"
 #include "app/server/ingress/access_log_file.h"
+#include "app/server/ingress/public_addresses.h"
 #include "app/server/machine.h"
 #include "app/server/parameters.h"
 #include "app/server/records.h"
@@ -78,6 +79,8 @@ private:
     limits::Refusals::Counts refusals();
     limits::SettingValue settings_in_force() const;
     edge_http::Plain plain_clients() const;
+    bool sql_needs_tls(ShardId shard) const;
+    void refresh_addresses();
     edge::DoorHost host(ShardId shard);
     Result<std::unique_ptr<port::Listener>> listen(ShardId shard, const port::Address& address,
                                                    edge::Acceptor acceptor,
@@ -99,11 +102,12 @@ private:
     std::atomic<bool> needs_certificates_;  // true if tls-client-ca is set; read by all shards
     std::map<std::string_view, port::Address> addresses_;  // where the first shard listens
     std::unique_ptr<AccessLogFile> access_log_;            // outlives the doors
+    std::optional<PublicAddresses> public_addresses_;      // likewise
     std::vector<Opened> opened_;                           // each belongs to its shard
     std::shared_ptr<edge_proxy::Board> board_;
     bool closing_ = false;            // this and the members below belong to shard 0
     std::vector<limits::Uses> uses_;  // by shard
-    std::optional<edge::Timer> sample_timer_;
+    std::optional<edge::Timer> sample_timer_, address_timer_;
     std::optional<Census> census_;
     std::optional<ClientLister> client_lister_;
     edge_sql::Wal wal_;

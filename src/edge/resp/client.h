@@ -26,7 +26,10 @@ struct DoorParts : Context {
     UnreadBudget unread_budget{*this};
     edge::WrongPasswordLog wrong_password_log{log};
     TrackingTable tracking{gateway};
-    Sentinel sentinel{gateway};
+    Sentinel sentinel{gateway, edge::Side::Inside}, outside_sentinel{gateway, edge::Side::Outside};
+    Sentinel& sentinel_for(edge::Side side) {
+        return side == edge::Side::Inside ? sentinel : outside_sentinel;
+    }
     std::map<uint64_t, std::unique_ptr<Session>> sessions;  // by id
 };
 

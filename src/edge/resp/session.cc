@@ -243,7 +243,7 @@ void Session::write_local(const resp::CommandSpec& spec, const resp::Request& re
         return resp::write_command_reply(out, spec, request, kv::syntax_of);
     if (spec.container == CommandId::Sentinel ||
         (is_sentinel && (spec.id == CommandId::Info || spec.id == CommandId::Role)))
-        return write_reply(out, door.sentinel.answer(*this, spec, request),
+        return write_reply(out, door.sentinel_for(side()).answer(*this, spec, request),
                            edge::show_of_local(spec));
     if (request.size() <= edge::kLocalArgumentsMax) {
         switch (spec.id) {

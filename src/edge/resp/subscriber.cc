@@ -82,6 +82,7 @@ void Subscriber::leave_all() {
         for (const auto& name : std::exchange(names_of(kind), {}))
             forget(kind, name);
     client_.door.sentinel.remove(client_.id);
+    client_.door.outside_sentinel.remove(client_.id);
 }
 
 void Subscriber::forget(Kind kind, std::string_view name) {
@@ -235,7 +236,7 @@ pubsub::Messages::Taken Subscriber::listen(Kind kind, const resp::Request& reque
         taken = Full;
     if (taken == Full) return taken;
     if (client_.is_sentinel || std::ranges::any_of(names, is_of_sentinel))
-        client_.door.sentinel.add(client_.id, *this);
+        client_.door.sentinel_for(client_.side()).add(client_.id, *this);
     for (auto& name : names) {
         names_of(kind).insert(std::move(name));
         counts.push_back(count_of(kind));

@@ -68,14 +68,24 @@ port::Address Client::local_address() const {
     return address;
 }
 
+Side Client::side() const {
+    if (!side_) side_ = gateway.about.side_of(peer());
+    return *side_;
+}
+
+const SlotMap& Client::slots() const {
+    SlotMap& map = side() == Side::Inside ? gateway.slots : gateway.outside_slots;
+    map.refresh();
+    return map;
+}
+
 // Only keys of the keyspace `default` are redirected, because the slot map covers no others.
 std::optional<std::string> Client::redirect(const kv::Command& command) const {
     if (command.keys.empty() || command.facet != kv::Facet::None ||
         (reads_anywhere && !command.is_write()) ||
         !gateway.about.is_of_default(command.keys.front().view()))
         return std::nullopt;
-    gateway.slots.refresh();
-    return gateway.slots.redirect(command.keys.front().view());
+    return slots().redirect(command.keys.front().view());
 }
 
 std::optional<Refused> Client::refusal(const resp::CommandSpec& spec,

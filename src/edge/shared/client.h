@@ -46,6 +46,8 @@ protected:
     ~Blocked() = default;
 };
 
+class SlotMap;
+
 class Client {
 public:
     // The facts about the connection that CLIENT LIST and MEMORY STATS show.
@@ -68,6 +70,9 @@ public:
 
     Logins logins() const;
     port::Address local_address() const;
+    Side side() const;
+    // Returns the present map for the client's side.
+    const SlotMap& slots() const;
     // Returns the database that holds the client's keys.
     uint16_t stored_database() const { return user.database_named(database); }
     // Returns false if the command may add data, and the user's quota is reached.
@@ -166,6 +171,7 @@ private:
     struct Sent;
     void submit(Sent sent, kv::Command&& command, bool may_be_stale);
 
+    mutable std::optional<Side> side_;
     int submitted_as_ = -1;  // the application of the last request, or -1 if it takes no followers
     // The requested consistency. Set only while the command inside ASTERIAS.WITH is started.
     const Consistency::WishPtr* request_wish_ = nullptr;

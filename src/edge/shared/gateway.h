@@ -83,7 +83,7 @@ public:
     Waiters waiters{*this};
     Readers readers{*this};
     Notifications notifications{*this};
-    SlotMap slots{*this};
+    SlotMap slots{*this, Side::Inside}, outside_slots{*this, Side::Outside};
     Replication replication{*this};
     Monitors monitors{*this};
     Stamps stamps{shard};

@@ -129,6 +129,15 @@ struct About {
     // As this shard knows them. Options::cluster_port_offset requires these two.
     std::function<Layout()> layout;
     std::function<bool(std::string_view key)> is_of_default;
+    const Publication* publication = nullptr;  // if null, all clients are inside
+    Side side_of(const port::PeerIdentity& client) const {
+        return publication ? publication->side_of(client) : Side::Inside;
+    }
+    // Where clients of `side` reach the port that has the address `inside`, if they do.
+    std::optional<port::Address> address_for(Side side, NodeId owner,
+                                             const port::Address& inside) const {
+        return side == Side::Inside ? inside : publication->address_of(owner, inside.port);
+    }
     // The groups of all keyspaces and facets, except those of the mode `ap`.
     std::function<std::vector<GroupId>()> groups;
     // Sends execute::copies_question() to the leader of a group. If this is empty, so is `groups`.

@@ -25,6 +25,7 @@ std::vector<std::string> hosts_of(const config::Settings& settings) {
     std::vector<std::string> hosts = listening_hosts(settings.host);
     if (std::ranges::any_of(hosts, config::is_loopback)) hosts.emplace_back("localhost");
     if (!settings.advertise.empty()) hosts.push_back(settings.advertise);
+    if (!settings.public_host.empty()) hosts.push_back(settings.public_host);
     if (const auto broker = edge_kafka::parse_advertised(settings.kafka.advertise))
         hosts.push_back(broker->host);
     for (const std::string_view name : http::items_of(settings.http.names))
@@ -81,7 +82,8 @@ void NodeKeyring::follow(Policy policy) {
         renew();
     }
     if (!before) watch();
-    if (!policy.closed || parts_.doors->closed()) return;
+    if (!policy.closed || parts_.doors->closed() || parts_.running.settings.is_tls_optional())
+        return;
     parts_.doors->close();
     parts_.runtime.end_plain_clients();
 }

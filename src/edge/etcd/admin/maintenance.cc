@@ -16,22 +16,26 @@ namespace {
 etcd::Text text_of(std::string_view text) { return {Bytes::copy(text)}; }
 
 // A node that has never had an etcd port has no URL for clients.
-etcd::MemberListResponse members_of(const EtcdParts& parts) {
-    const std::string scheme = parts.options.needs_tls() ? "https://" : "http://";
+etcd::MemberListResponse members_of(const EtcdParts& parts, const port::PeerIdentity& client) {
+    const edge::About& about = parts.gateway.about;
+    const std::string scheme =
+        client.is_encrypted || parts.options.needs_tls() ? "https://" : "http://";
     const auto& announced = parts.backend.directory().nodes;
     etcd::MemberListResponse response;
     for (const edge::Layout::Node& node : parts.gateway.about.layout().nodes) {
-        const auto url = [&](uint64_t port) {
-            return text_of(scheme +
-                           port::Address{node.redis.host, static_cast<uint16_t>(port)}.describe());
+        const auto urls = [&](edge::Side side, uint64_t port) -> std::vector<etcd::Text> {
+            const auto address =
+                about.address_for(side, node.id, {node.redis.host, static_cast<uint16_t>(port)});
+            if (!address) return {};
+            return {text_of(scheme + address->describe())};
         };
-        etcd::Member member{
-            node.id.value, text_of("node-" + to_string(node.id)), {url(node.peer_port)}};
+        etcd::Member member{node.id.value, text_of("node-" + to_string(node.id)),
+                            urls(edge::Side::Inside, node.peer_port)};
         const auto known = std::ranges::find(announced, node.id.value, &etcd::Announcement::node);
         if (node.id.value == parts.gateway.about.node)
-            member.client_urls = {url(parts.backend.port())};
+            member.client_urls = urls(about.side_of(client), parts.backend.port());
         else if (known != announced.end())
-            member.client_urls = {url(known->port)};
+            member.client_urls = urls(about.side_of(client), known->port);
         response.members.push_back(std::move(member));
     }
     return response;
@@ -215,7 +219,7 @@ void serve_members(EtcdCall& call, const Bytes&) {
     call.parts().backend.read_directory(
         [self = call.weak()](const Answered<etcd::Directory>&) {
             if (EtcdCall* same = self.get())
-                same->answer(0, etcd::encode(members_of(same->parts())));
+                same->answer(0, etcd::encode(members_of(same->parts(), same->peer())));
         },
         Backend::TimeoutKind::Brief);
 }

@@ -81,6 +81,18 @@ std::vector<Broker> Brokers::just_lost() {
     return all;
 }
 
+std::vector<Broker> Brokers::shown_to(const port::PeerIdentity& client,
+                                      std::vector<Broker> all) const {
+    const edge::Side side = gateway_.about.side_of(client);
+    if (side == edge::Side::Inside) return all;
+    std::vector<Broker> shown;
+    for (const auto& [id, inside] : all)
+        if (const auto address = gateway_.about.address_for(side, NodeId(id), inside);
+            address && std::ranges::count(shown, *address, &Broker::address) == 0)
+            shown.push_back({id, *address});
+    return shown;
+}
+
 const Broker& Brokers::serving(const std::vector<Broker>& all, NodeId node) {
     const auto found = std::ranges::find(all, static_cast<int32_t>(node.value), &Broker::id);
     return found == all.end() ? all.front() : *found;

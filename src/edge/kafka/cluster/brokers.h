@@ -30,6 +30,9 @@ public:
     // The brokers that this node has lost a moment ago. Metadata still names them, as Kafka does.
     // librdkafka 2.14 hangs in a transaction if its coordinator vanishes before it knows the next.
     std::vector<Broker> just_lost();
+    // Gives the brokers the addresses at which the client reaches them, and omits those that it
+    // cannot reach. The first of several brokers with one public address stands for all of them.
+    std::vector<Broker> shown_to(const port::PeerIdentity& client, std::vector<Broker> all) const;
     int32_t own_id() const;
     // The broker of `node` if `all` has it. Otherwise the first one, since any node serves any
     // partition and any group.

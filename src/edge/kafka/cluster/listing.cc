@@ -96,14 +96,16 @@ Fault check_change(Exchange& exchange, Action action, const std::string& name) {
                                                 name + "'"};
 }
 
-port::Task<Placement> Placement::of(KafkaParts& parts, std::vector<edge::TopicPtr> topics) {
+port::Task<Placement> Placement::of(Exchange& exchange, std::vector<edge::TopicPtr> topics) {
+    KafkaParts& parts = exchange.parts;
     const auto is_surveyed = [&parts](const edge::TopicPtr& topic) {
         return std::ranges::all_of(topic->groups(), [&parts](const auto& group) {
             return parts.brokers.survey().groups.contains(group.first);
         });
     };
     const bool is_urgent = !std::ranges::all_of(topics, is_surveyed);
-    co_return Placement(parts, co_await parts.brokers.list(is_urgent));
+    std::vector<Broker> all = co_await parts.brokers.list(is_urgent);
+    co_return Placement(parts, parts.brokers.shown_to(exchange.line->peer, std::move(all)));
 }
 
 const Placement::PartitionPlacement& Placement::of(const topic::Topic& topic, int32_t index) {

@@ -131,8 +131,8 @@ public:
     Placement(KafkaParts& parts, std::vector<Broker> serving)
         : brokers(std::move(serving)), parts_(parts), unreachable_(parts.brokers.unreachable()) {}
     // Waits briefly for the nodes if their last survey is old, or lacks a group of these topics.
-    // `parts` must outlive the task.
-    static port::Task<Placement> of(KafkaParts& parts, std::vector<edge::TopicPtr> topics);
+    // The exchange must outlive the task.
+    static port::Task<Placement> of(Exchange& exchange, std::vector<edge::TopicPtr> topics);
 
     const PartitionPlacement& of(const topic::Topic& topic, int32_t index);
     // This node names itself as the controller, because any node can serve those requests.

@@ -182,7 +182,7 @@ port::Task<Result<Selection>> select_partitions(
 port::Task<Result<std::vector<kafka::describe_log_dirs::Topic>>> weigh_own_partitions(
     Exchange& exchange, Selection selection) {
     KafkaParts& parts = exchange.parts;
-    Placement placement = co_await Placement::of(parts, selection.topics);
+    Placement placement = co_await Placement::of(exchange, selection.topics);
     topic::Look look;
     for (size_t i = 0; i < selection.topics.size(); ++i)
         for (const topic::Topic& topic = *selection.topics[i];
@@ -217,12 +217,14 @@ port::Task<kafka::metadata::Response> serve_metadata(Exchange& exchange,
     }
     // Clients forget unlisted brokers, so a node that is cut off lists those it cannot reach.
     std::vector<Broker> named;
-    if (std::ranges::any_of(all, &Described::is_doubtful)) named = parts.brokers.beyond_reach();
+    if (std::ranges::any_of(all, &Described::is_doubtful))
+        named = parts.brokers.shown_to(exchange.line->peer, parts.brokers.beyond_reach());
     std::optional<Placement> placement;
     if (named.empty()) {
-        placement.emplace(co_await Placement::of(parts, topics_in(all)));
+        placement.emplace(co_await Placement::of(exchange, topics_in(all)));
         named = placement->brokers;
-        std::ranges::copy(parts.brokers.just_lost(), std::back_inserter(named));
+        std::ranges::copy(parts.brokers.shown_to(exchange.line->peer, parts.brokers.just_lost()),
+                          std::back_inserter(named));
     } else {
         placement.emplace(parts, named);
     }
@@ -253,7 +255,7 @@ port::Task<kafka::describe_topic_partitions::Response> serve_describe_topic_part
         all = co_await describe_named(exchange, std::move(all), false);
     std::erase_if(all, [&cursor](const Described& one) { return one.name < cursor.topic; });
     std::ranges::sort(all, {}, &Described::name);
-    Placement placement = co_await Placement::of(exchange.parts, topics_in(all));
+    Placement placement = co_await Placement::of(exchange, topics_in(all));
     api::Response response;
     int32_t room = std::clamp(request.partitions_max, 1, kPartitionsOfPageMax);
     for (const Described& one : all) {
@@ -285,7 +287,7 @@ port::Task<kafka::describe_cluster::Response> serve_describe_cluster(
                                                                  : Code::UnsupportedEndpointType,
             .message = "this is the port of a broker, and Asterias has no controllers"};
     KafkaParts& parts = exchange.parts;
-    const Placement placement = co_await Placement::of(parts, {});
+    const Placement placement = co_await Placement::of(exchange, {});
     Response response{.cluster_id = parts.gateway.about.cluster,
                       .controller = placement.controller()};
     for (const Broker& broker : placement.brokers)
@@ -294,7 +296,9 @@ port::Task<kafka::describe_cluster::Response> serve_describe_cluster(
     for (const int32_t node : parts.brokers.unreachable())
         if (const auto known = addresses.find(NodeId(node));
             request.shows_fenced && known != addresses.end())
-            response.brokers.push_back({node, known->second.host, known->second.port, {}, true});
+            for (const Broker& one :
+                 parts.brokers.shown_to(exchange.line->peer, {{node, known->second}}))
+                response.brokers.push_back({node, one.address.host, one.address.port, {}, true});
     if (request.shows_operations) response.operations = operations_on_cluster(exchange);
     co_return response;
 }
@@ -328,7 +332,7 @@ port::Task<kafka::list_partition_reassignments::Response> serve_list_partition_r
     const auto selection = co_await select_partitions(exchange, request.topics);
     if (!selection)
         co_return Response{.code = Code::RequestTimedOut, .message = selection.error().context};
-    Placement placement = co_await Placement::of(exchange.parts, selection->topics);
+    Placement placement = co_await Placement::of(exchange, selection->topics);
     Response response;
     for (size_t i = 0; i < selection->topics.size(); ++i) {
         kafka::list_partition_reassignments::Topic moving{selection->topics[i]->name};

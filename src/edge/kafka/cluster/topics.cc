@@ -129,7 +129,7 @@ port::Task<kafka::create_topics::Response> serve_create_topics(
     for (const TopicChange& one : changes)
         if (one.topic && exchange.version >= 5) created.push_back(one.topic);
     std::optional<Placement> placement;
-    if (!created.empty()) placement.emplace(co_await Placement::of(exchange.parts, created));
+    if (!created.empty()) placement.emplace(co_await Placement::of(exchange, created));
     kafka::create_topics::Response response;
     for (size_t i = 0; i < changes.size(); ++i) {
         const auto& [fault, order, topic] = changes[i];

@@ -127,7 +127,12 @@ bool is_of_cluster(Code code) {
 
 port::Task<Coded<bool>> is_coordinator(Exchange& exchange) {
     const auto coordinator = CO_TRY(co_await find_coordinator(exchange));
-    co_return coordinator.id == exchange.parts.brokers.own_id();
+    const Brokers& brokers = exchange.parts.brokers;
+    const port::PeerIdentity& client = exchange.line->peer;
+    if (exchange.parts.gateway.about.side_of(client) == edge::Side::Inside)
+        co_return coordinator.id == brokers.own_id();
+    co_return coordinator.address ==
+        brokers.shown_to(client, {{brokers.own_id(), brokers.own_address}}).front().address;
 }
 
 Code refuse_by_setting(Exchange& exchange, Code code, std::string_view what,
@@ -150,7 +155,8 @@ bool may_use_transactions(Exchange& exchange, std::string_view transactional_id)
 // The Locate call creates @consumers if necessary, and makes the router find its leader.
 port::Task<Coded<Broker>> find_coordinator(Exchange& exchange) {
     CO_TRY(co_await consult(exchange, consumer::Locate()));
-    const std::vector<Broker> all = co_await exchange.parts.brokers.list();
+    std::vector<Broker> all = co_await exchange.parts.brokers.list();
+    all = exchange.parts.brokers.shown_to(exchange.line->peer, std::move(all));
     co_return Brokers::serving(
         all, edge::topics_of(exchange.parts.gateway).leader_of(kv::Facet::Consumers));
 }

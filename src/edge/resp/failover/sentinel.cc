@@ -30,7 +30,8 @@ std::string with_blank(const port::Address& address) {
 
 }  // namespace
 
-Sentinel::Sentinel(Gateway& gateway) : gateway_(gateway), timer_(gateway.shard) {
+Sentinel::Sentinel(Gateway& gateway, edge::Side side)
+    : gateway_(gateway), side_(side), timer_(gateway.shard) {
     for (const auto name : std::views::split(gateway.options.sentinel_masters, ','))
         if (!name.empty()) names_.emplace_back(name.begin(), name.end());
 }
@@ -52,6 +53,12 @@ const Sentinel::Node* Sentinel::live_node(NodeId id) const {
     return found != layout_.nodes.end() && found->is_alive ? &*found : nullptr;
 }
 
+// From outside, another node may have the same address as this one.
+bool Sentinel::has_own_address(const Node& node) const {
+    const Node* self = live_node(NodeId(gateway_.about.node));
+    return !self || self->redis != node.redis;
+}
+
 size_t Sentinel::live_count() const {
     return static_cast<size_t>(std::ranges::count_if(layout_.nodes, &Node::is_alive));
 }
@@ -60,14 +67,14 @@ size_t Sentinel::live_count() const {
 // that `default` serves even if most nodes are down.
 void Sentinel::look() {
     edge::Replication& replication = gateway_.replication;
-    const edge::Layout earlier = std::exchange(layout_, replication.layout());
+    const edge::Layout earlier = std::exchange(layout_, replication.layout(side_));
     const edge::Layout::Run& first = layout_.runs.front();
     replication.renew(first.group);
     is_cut_off_ = 2 * live_count() <= layout_.nodes.size() && !replication.fresh(first.group);
     if (is_cut_off_ && master_) return;
     choose_master();
     for (const Node& node : earlier.nodes)
-        if (master_ && node.is_alive != (live_node(node.id) != nullptr))
+        if (master_ && node.is_alive != (live_node(node.id) != nullptr) && has_own_address(node))
             announce(node.is_alive ? "+sdown" : "-sdown",
                      "sentinel " + id_of(node.id) + " " + with_blank(node.redis) + " @ ",
                      with_blank(master_->redis));
@@ -175,14 +182,17 @@ kv::Reply Sentinel::master_state(const std::string& name) const {
 kv::Reply Sentinel::other_sentinels(const Client& client) const {
     const int offset = client.is_sentinel ? gateway_.options.sentinel_port_offset : 0;
     kv::Reply all = kv::Reply::list();
-    for (const Node& node : layout_.nodes)
-        if (node.id.value != gateway_.about.node && node.redis.port + offset <= UINT16_MAX)
+    for (Node& node : gateway_.replication.layout().nodes) {
+        if (node.id.value == gateway_.about.node || node.redis.port + offset > UINT16_MAX) continue;
+        node.redis.port = static_cast<uint16_t>(node.redis.port + offset);
+        if (const auto address = gateway_.about.address_for(side_, node.id, node.redis))
             all.items.push_back(
                 state_of({{"name", id_of(node.id)},
-                          {"ip", node.redis.host},
-                          {"port", std::to_string(node.redis.port + offset)},
+                          {"ip", address->host},
+                          {"port", std::to_string(address->port)},
                           {"runid", id_of(node.id)},
                           {"flags", node.is_alive ? "sentinel" : "s_down,sentinel,disconnected"}}));
+    }
     return all;
 }
 

@@ -30,7 +30,7 @@ public:
         ~Listener() = default;
     };
 
-    explicit Sentinel(Gateway& gateway);
+    Sentinel(Gateway& gateway, edge::Side side);
 
     // The error for a command that the Sentinel port does not serve.
     static std::optional<std::string> refusal(const resp::CommandSpec& spec);
@@ -52,6 +52,7 @@ private:
     void announce(std::string_view channel, const std::string& before, const std::string& after);
     void watch();
     const Node* live_node(NodeId id) const;
+    bool has_own_address(const Node& node) const;
     size_t live_count() const;
     std::string id_of(NodeId node) const;
     kv::Reply about_name(const Client& client, const resp::CommandSpec& spec,
@@ -61,6 +62,7 @@ private:
     std::string info() const;
 
     Gateway& gateway_;
+    const edge::Side side_;  // of its clients
     std::vector<std::string> names_;
     edge::Layout layout_;  // this and the next two are those of the last look()
     std::optional<Node> master_;

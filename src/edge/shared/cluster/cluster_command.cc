@@ -16,7 +16,8 @@ constexpr std::string_view kClusterDisabled = "ERR This instance has cluster sup
 
 class ClusterReplies {
 public:
-    explicit ClusterReplies(const Gateway& gateway) : gateway_(gateway), map_(gateway.slots) {}
+    explicit ClusterReplies(const Client& client)
+        : gateway_(client.gateway), map_(client.slots()) {}
 
     std::string name_of(NodeId node) const { return redis_id_of(gateway_.about, node); }
     kv::Reply slots() const;
@@ -150,8 +151,7 @@ kv::Reply cluster_command(Client& client, const resp::CommandSpec& spec,
     if (!gateway.options.cluster_port_offset)
         return error_of(std::string(kClusterDisabled) +
                         (spec.is_subcommand() ? "; set cluster-port-offset to turn it on" : ""));
-    gateway.slots.refresh();
-    const ClusterReplies replies(gateway);
+    const ClusterReplies replies(client);
     switch (spec.id) {
         case CommandId::ClusterInfo:
             return bulk_of(replies.info());

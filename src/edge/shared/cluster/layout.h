@@ -2,6 +2,7 @@
 // the keyspace `default`. Threading: a value.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "base/ids.h"
@@ -28,6 +29,20 @@ struct Layout {
     uint64_t generation = 0;  // of the catalogue
     std::vector<Node> nodes;
     std::vector<Run> runs;  // ascending; together they have all slots
+};
+
+// Whether a client is in the network of the nodes, or comes through published ports.
+enum class Side : uint8_t { Inside, Outside };
+
+// The settings public-host and public-ports of all nodes. Threading: any shard.
+class Publication {
+public:
+    virtual Side side_of(const port::PeerIdentity& client) const = 0;
+    // Returns nothing for another node whose public address is not known.
+    virtual std::optional<port::Address> address_of(NodeId node, uint16_t own_port) const = 0;
+
+protected:
+    ~Publication() = default;
 };
 
 }  // namespace asterias::edge

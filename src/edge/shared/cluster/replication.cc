@@ -44,12 +44,17 @@ private:
 
 }  // namespace
 
-Layout Replication::layout() const {
+Layout Replication::layout(Side side) const {
     Layout known = gateway_.about.layout ? gateway_.about.layout() : Layout();
     const NodeId self(gateway_.about.node);
     if (std::ranges::count(known.nodes, self, &Layout::Node::id) == 0)
         known.nodes.push_back({self, gateway_.redis_address, 0, true, true});
     if (known.runs.empty()) known.runs.emplace_back();
+    if (side == Side::Inside) return known;
+    const auto own = gateway_.about.address_for(side, self, gateway_.redis_address);
+    for (Layout::Node& node : known.nodes)
+        node.redis = gateway_.about.address_for(side, node.id, node.redis)
+                         .value_or(own.value_or(node.redis));
     return known;
 }
 
@@ -94,9 +99,9 @@ void Replication::on_answer(GroupId group, Instant asked, const execute::Outcome
 }
 
 // One replica stands for the master: that of this node if it has one, or else the leader's.
-std::vector<Replication::Follower> Replication::followers() const {
+std::vector<Replication::Follower> Replication::followers(Side side) const {
     std::vector<Follower> all;
-    const Layout known = layout();
+    const Layout known = layout(side);
     const Report* report = fresh(known.runs.front().group);
     if (!report) return all;
     const auto& replicas = report->copies.replicas;
@@ -117,17 +122,17 @@ uint64_t Replication::offset() const {
     return report ? report->evidence.index.value : 0;
 }
 
-kv::Reply Replication::role() const {
+kv::Reply Replication::role(Side side) const {
     kv::Reply replicas = kv::Reply::list();
-    for (const auto& [address, durable] : followers())
+    for (const auto& [address, durable] : followers(side))
         replicas.items.push_back(
             list_of({bulk_of(address.host), bulk_of(std::to_string(address.port)),
                      bulk_of(std::to_string(durable.value))}));
     return list_of({bulk_of("master"), count_of(offset()), std::move(replicas)});
 }
 
-std::string Replication::info_lines() const {
-    const std::vector<Follower> all = followers();
+std::string Replication::info_lines(Side side) const {
+    const std::vector<Follower> all = followers(side);
     std::string text = "role:master\r\nconnected_slaves:" + std::to_string(all.size()) + "\r\n";
     for (size_t i = 0; i < all.size(); ++i)
         text += "slave" + std::to_string(i) + ":ip=" + all[i].address.host +

@@ -25,8 +25,9 @@ public:
 
     explicit Replication(const Context& gateway) : gateway_(gateway) {}
 
-    // The layout of the cluster. It always has this node, and at least one run.
-    Layout layout() const;
+    // The layout of the cluster. It always has this node, and at least one run. Since any node
+    // serves any command, a node that `side` cannot reach has the address of this node.
+    Layout layout(Side side = Side::Inside) const;
     // The group of `default`, or of its first partition. It is 0 if no leader can be asked.
     GroupId main_group() const;
     // Returns null unless there is a report from the last second.
@@ -36,9 +37,9 @@ public:
     // Asks before the report ceases to be fresh.
     void renew(GroupId group);
 
-    kv::Reply role() const;
+    kv::Reply role(Side side) const;
     // The lines of Redis in the section Replication of INFO.
-    std::string info_lines() const;
+    std::string info_lines(Side side) const;
 
 private:
     struct Group {
@@ -52,7 +53,7 @@ private:
     };
 
     void on_answer(GroupId group, Instant asked, const execute::Outcome& outcome);
-    std::vector<Follower> followers() const;
+    std::vector<Follower> followers(Side side) const;
     uint64_t offset() const;
 
     const Context& gateway_;

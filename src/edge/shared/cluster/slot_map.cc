@@ -45,7 +45,12 @@ void SlotMap::take_nodes(const std::vector<Layout::Node>& known) {
         const int port = one.redis.port + gateway_.options.cluster_port_offset;
         one.is_connected = one.is_connected && (port <= UINT16_MAX || one.id == self);
         one.redis.port = static_cast<uint16_t>(port);
+        one.redis = gateway_.about.address_for(side_, one.id, one.redis).value_or(port::Address());
     }
+    if (side_ == Side::Inside) return;
+    std::erase_if(nodes_, [self, own = node(self).redis](const Node& one) {
+        return one.id != self && (one.redis.host.empty() || one.redis == own);
+    });
 }
 
 void SlotMap::assign_roles() {

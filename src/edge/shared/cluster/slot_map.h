@@ -5,6 +5,7 @@
 // 2. A node has one role. One that is the primary of no slot is the replica of one primary.
 // 3. A command is redirected only to a node that has been the primary for a while. Until then two
 //    nodes may name each other, and both serve the command.
+// 4. The map for clients outside omits each other node that has no public address of its own.
 // Threading: one shard.
 #pragma once
 
@@ -26,7 +27,7 @@ public:
         Instant since{};  // when this shard first saw that primary
     };
 
-    explicit SlotMap(const Context& gateway) : gateway_(gateway) {}
+    SlotMap(const Context& gateway, Side side) : gateway_(gateway), side_(side) {}
 
     // Call it before the methods below. It does nothing if the map is still fresh.
     void refresh();
@@ -45,6 +46,7 @@ private:
     void assign_roles();
 
     const Context& gateway_;
+    const Side side_;
     std::vector<Node> nodes_;
     std::vector<Run> runs_;
     uint64_t generation_ = 0;

@@ -187,7 +187,7 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::Info:
             return bulk_of(gateway.info.text(client, request));
         case CommandId::Role:
-            return gateway.replication.role();
+            return gateway.replication.role(client.side());
         case CommandId::Wait:
         case CommandId::WaitAof:
             return count_copies(client, spec, request);

@@ -230,8 +230,8 @@ std::string Info::text(const Client& client, const resp::Request& request) {
         return text;
     };
     section("Stats", [&] { return with([this](const Records& r) { return info_stats(r); }); });
-    section("Replication", [this] {
-        return gateway_.self.replication.info_lines() +
+    section("Replication", [&] {
+        return gateway_.self.replication.info_lines(client.side()) +
                line("asterias_cluster", gateway_.about.cluster) +
                line("asterias_node", gateway_.about.node) +
                (gateway_.about.replication ? gateway_.about.replication() : std::string());

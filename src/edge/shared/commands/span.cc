@@ -247,8 +247,7 @@ void SpanSteps::choose_share() {
     const kv::Op op = span_.command.op;
     if ((op != kv::Op::Count && op != kv::Op::Keys && op != kv::Op::Scan) || !span_.info.empty())
         return;
-    gateway_.slots.refresh();
-    share_ = Share(gateway_.slots, NodeId(gateway_.about.node));
+    share_ = Share(client_.slots(), NodeId(gateway_.about.node));
     if (span_.place && span_.place->share != share_.mark()) share_ = {};
 }
 
