@@ -29,14 +29,15 @@ def endpoint(node, ca=None):
     return "%s://%s:%d" % ("https" if ca else "http", *node.s3)
 
 
-def client(node, key=ANY_KEY, ca=None, attempts=10, **config):
-    """With `ca`, the file of an authority, it uses TLS."""
+def client(node, key=ANY_KEY, ca=None, attempts=10, service="s3", **config):
+    """With `ca`, the file of an authority, it uses TLS. A temporary key has three parts."""
     retries = {"mode": "standard", "total_max_attempts": attempts}
     return SESSION.client(
-        "s3",
+        service,
         endpoint_url=endpoint(node, ca),
         aws_access_key_id=key[0],
         aws_secret_access_key=key[1],
+        aws_session_token=key[2] if len(key) > 2 else None,
         verify=str(ca) if ca else None,
         config=botocore.config.Config(retries=retries, read_timeout=PATIENCE, **config),
     )

@@ -31,8 +31,9 @@ HEAVY = {
     "rocksdb/": {"engine/rocks"},
     "openssl/": {
         "runtime/epoll", "runtime/agent", "client/tls", "client/files", "tool/archive", "proto/s3",
-        "tool/sql", "tool/kafka",
+        "tool/sql", "tool/kafka", "proto/oidc",
     },
+    "cjose/": {"proto/oidc"},
     "curl/": {"client"},
     "librdkafka/": {"tool/kafka"},
     "zstd": {"tool/archive", "tool/mapreduce", "proto/records"},

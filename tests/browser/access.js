@@ -9,6 +9,7 @@ import {
   confirm,
   dialog,
   fill,
+  openSignedOut,
   page,
   places,
   press,
@@ -88,7 +89,7 @@ await claim(
 );
 
 await claim(
-  "a user signs in and out, and one who may only read cannot write",
+  "a user signs in, reloads and signs out, and one who may only read cannot write",
   async () => {
     async function signIn(User, Password) {
       await fill({ User, Password }, page);
@@ -101,6 +102,9 @@ await claim(
     await signIn("ann", places.password);
     await press("New key");
     await confirm("Save", { Key: "of-ann" });
+    await page.waitForFunction(() => sessionStorage.length === 1);
+    await page.reload();
+    await see("of-ann", card("Content of the key"));
     await press("Sign out ann");
     await signIn("guest", places.password);
     await see("of-ann", card("Content of the key")); // the address still names the key
@@ -114,7 +118,7 @@ await claim(
 await claim(
   "an administrator adds, turns off and removes a user, and the audit log shows it",
   async () => {
-    await page.goto(`${places.locked}?again#users`);
+    await openSignedOut(`${places.locked}#users`);
     await fill({ User: "ann", Password: places.password }, page);
     await press("Sign in");
     await press("Add user");

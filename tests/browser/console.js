@@ -11,6 +11,7 @@ import {
   dialog,
   fill,
   isThorough,
+  openSignedOut,
   page,
   places,
   press,
@@ -23,8 +24,7 @@ const main = page.getByRole("main");
 const offered = () => page.getByRole("navigation", { name: "Pages" }).getByRole("link");
 
 async function signIn(User, Password, address = "") {
-  await page.goto("about:blank");
-  await page.goto(places.locked + address);
+  await openSignedOut(places.locked + address);
   await fill({ User, Password }, page);
   await press("Sign in");
 }

@@ -85,6 +85,13 @@ export async function visit(name) {
   await page.getByRole("navigation", { name: "Pages" }).getByText(name, { exact: true }).click();
 }
 
+// The tab keeps the session of an earlier claim.
+export async function openSignedOut(address) {
+  await page.goto(new URL("/ui/icon.svg", address).href);
+  await page.evaluate("sessionStorage.clear()");
+  await page.goto(address);
+}
+
 export async function fill(fields, within = dialog) {
   for (const [label, text] of Object.entries(fields))
     await within.getByLabel(label, { exact: true }).fill(text);

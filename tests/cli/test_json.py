@@ -24,7 +24,7 @@ CALLS = [
     (DONE, "app list"),
     (DONE, "user role billing --rules '-@all +get'", "user list", "audit"),
     (DONE, "client list"),
-    (DONE, "user quota ann --producer-byte-rate 1MiB"),
+    (DONE, "user quota ann --producer-byte-rate 1MiB", "user end-sessions"),
     (DONE, "status", "why", "top --once --interval 200", "replica list", "node list"),
     (REFUSED, "replica add --keyspace default --node 1"),
     (REFUSED, "replica remove --keyspace default --node 1"),

@@ -17,7 +17,8 @@ namespace {
 
 admin::IdentityState identity_state(const AdminTarget& target) {
     const edge::DirectoryPtr known = target.guard.directory();
-    const edge::AccountPtr account = known->find(target.user);
+    const edge::AccountPtr account =
+        target.viewer && target.viewer->account ? target.viewer->account : known->find(target.user);
     const node::CataloguePtr catalogue = target.access.catalogue();
     admin::IdentityState state{
         .user = target.user,

@@ -40,6 +40,8 @@ bool is_of_one_machine(const Row& row) {
     const std::string_view name = row.name;
     // The secret headers are not stored, and go only where this machine's own settings say.
     if (name == "trace-endpoint" || name == "trace-headers") return true;
+    // Otherwise the right to change settings would be enough to become an administrator.
+    if (name.starts_with("oidc-")) return true;
     return (row.kind == Kind::Text && !row.normalise) ||
            (std::string_view(row.group) == "Node" && name != "cache" && name != "memtable-mib");
 }

@@ -19,6 +19,7 @@
 #include "proto/dns/message.h"
 #include "proto/http/message.h"
 #include "proto/http/request.h"
+#include "proto/oidc/oidc.h"
 #include "proto/trace/otlp.h"
 #include "runtime/epoll/tls/join_token.h"
 
@@ -43,6 +44,19 @@ Result<std::string> checked_trace_endpoint(std::string_view text) {
 
 Result<std::string> checked_trace_headers(std::string_view text) {
     TRY(trace::read_headers(text));
+    return std::string(text);
+}
+
+// Marks a setting whose value is never shown.
+Result<std::string> any_secret(std::string_view text) { return std::string(text); }
+
+Result<std::string> checked_issuer(std::string_view text) {
+    if (!text.empty()) TRY(oidc::discovery_endpoint(text));
+    return std::string(text);
+}
+
+Result<std::string> checked_oidc_roles(std::string_view text) {
+    TRY(oidc::read_mappings(text));
     return std::string(text);
 }
 
@@ -145,6 +159,9 @@ const Row kRows[] = {
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and operator commands", AT(http_port)},
     {"Node", "peer-port", Kind::Number, 0, 65535, "", kStart, "Port for other nodes", AT(peer_port)},
     {"Node", "s3-domain", Kind::Text, 0, 0, "", kStart, "Host names of the S3 port to which clients may prefix a bucket, as in BUCKET.s3.example.com, separated by commas; the certificates of a secured cluster include these names", AT(s3.domains), checked_domains},
+    {"Node", "s3-webhooks", Kind::Text, 0, 0, "", kStart, "Webhooks for the events of buckets as NAME=URL, separated by commas, the same on all nodes; the value is never shown", AT(gateway.webhooks.urls), any_secret},
+    {"Node", "s3-webhook-tokens", Kind::Text, 0, 0, "", kStart, "Tokens that the webhooks get in the header Authorization as NAME=TOKEN, separated by commas; the value is never shown", AT(gateway.webhooks.tokens), any_secret},
+    {"Node", "s3-webhook-ca", Kind::Text, 0, 0, "", kStart, "PEM file with the CAs to trust for webhooks, in place of those of the system", AT(gateway.webhooks.ca_file)},
     {"Node", "s3-lifecycle-day", Kind::Time, 100, 24 * kHour, "", kStart, "For tests: length of a day in the lifecycle rules that clients put through this node; those rules keep it, and other rules are not affected", AT(gateway.lifecycle_day)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this node, if it differs from host; if host means all addresses, clients are sent there too; a name is resolved for each new connection", AT(advertise)},
     {"Node", "public-host", Kind::Text, 0, 0, "", kStart, "Host name or address at which clients outside of inside-networks reach this node, such as localhost for the published ports of a container; clients of Kafka, Sentinel, Redis Cluster and etcd are sent there", AT(public_host)},
@@ -164,7 +181,18 @@ const Row kRows[] = {
     {"Node", "private-network", Kind::Flag, 0, 0, "", kStart, "For a cluster that is not secured: confirm that only nodes and operators can reach the peer port and the open routes of the HTTP port", AT(private_network)},
     {"Node", "read-only-users", Kind::Text, 0, 0, "", kLive, "Users of the table [users] that may only read, separated by commas; its other users have all rights", AT(read_only_users)},
     {"Node", "aclfile", Kind::Text, 0, 0, "", kStart, "File that ACL LOAD reads and ACL SAVE writes; the node does not read it at the start, because the cluster stores its users", AT(aclfile)},
-    {"Node", "master-key-file", Kind::Text, 0, 0, "", kLive, "File outside the data directory with the master keys for encrypted files (SSE-S3) and for the private keys of the proxy, the same on all nodes: one key of 64 hexadecimal digits in each line, of which the first encrypts new files", AT(master_key_file)},
+    {"Node", "master-key-file", Kind::Text, 0, 0, "", kLive, "File outside the data directory with the master keys for encrypted files (SSE-S3) and for stored secrets, the same on all nodes: one key of 64 hexadecimal digits in each line, of which the first encrypts new files", AT(master_key_file)},
+
+    {"Sign-on", "oidc-issuer", Kind::Text, 0, 0, "", kStart, "URL of the OpenID Connect provider, exactly as in the claim iss of its tokens", AT(oidc.issuer), checked_issuer},
+    {"Sign-on", "oidc-client-id", Kind::Text, 0, 0, "", kStart, "ID under which the provider knows the console; tokens with this audience are accepted", AT(oidc.client_id)},
+    {"Sign-on", "oidc-client-secret", Kind::Text, 0, 0, "", kStart, "Secret of that client, unless it is a public client; the value is never shown", AT(oidc.client_secret), any_secret},
+    {"Sign-on", "oidc-audiences", Kind::Text, 0, 0, "", kStart, "Further audiences of the tokens that programs send to the HTTP, Kafka and S3 ports, separated by commas", AT(oidc.audiences)},
+    {"Sign-on", "oidc-roles", Kind::Text, 0, 0, "", kLive, "Roles of the provider's groups as GROUP=ROLE or GROUP=ROLE~PATTERN, separated by commas; a group may have percent escapes, and * is every user", AT(oidc.roles), checked_oidc_roles},
+    {"Sign-on", "oidc-scopes", Kind::Text, 0, 0, "", kStart, "Scopes that the console requests, separated by commas", AT(oidc.scopes)},
+    {"Sign-on", "oidc-user-claim", Kind::Text, 0, 0, "", kStart, "Claim with the name of the user; of several claims with commas, the first one that a token has applies", AT(oidc.user_claim)},
+    {"Sign-on", "oidc-groups-claim", Kind::Text, 0, 0, "", kStart, "Claim with the groups of the user; dots lead into objects, as in realm_access.roles", AT(oidc.groups_claim)},
+    {"Sign-on", "oidc-ca", Kind::Text, 0, 0, "", kStart, "PEM file with the CAs to trust for the provider, in place of those of the system", AT(oidc.ca_file)},
+    {"Sign-on", "console-session-time", Kind::Time, 1000, 720 * kHour, "", kStart, "Lifetime of a session of the console", AT(session_time)},
 
     {"Log", "name", Kind::Text, 0, 0, "", kStart, "Name of the node in log lines", AT(name)},
     {"Log", "log-level", Kind::Choice, 0, 0, "debug|info|warn|error", kStart, "Lowest level that is logged", AT(log_level)},
@@ -481,7 +509,8 @@ Result<void> set(const Row& row, Settings& settings, std::string_view asked) {
 }
 
 std::string get(const Row& row, const Settings& settings) {
-    if (row.normalise == checked_token || row.normalise == checked_trace_headers)
+    if (row.normalise == checked_token || row.normalise == checked_trace_headers ||
+        row.normalise == any_secret)
         return "";  // a secret
     // A field is found the same way for reading and for writing.
     auto& fields = const_cast<Settings&>(settings);

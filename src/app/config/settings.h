@@ -26,6 +26,12 @@ inline constexpr uint16_t kUsualPeerPort = 7400;
 inline constexpr uint64_t kMemoryBytesLeast = uint64_t{256} * 1024 * 1024;
 inline constexpr uint64_t kCacheBytesLeast = 32 * 1024 * 1024;
 
+struct OidcSettings {
+    std::string issuer, client_id, client_secret, audiences, roles;
+    std::string scopes = "openid,profile,email", user_claim = "sub", groups_claim = "groups";
+    std::string ca_file, ca;  // the second is the content of the first
+};
+
 // One node, as it will be. Addresses are made of `host` and the ports.
 struct Settings : edge::DoorSettings {
     std::string data = "asterias-data";
@@ -58,6 +64,8 @@ struct Settings : edge::DoorSettings {
     size_t tls_handshakes_max = runtime::RuntimeOptions{}.tls_handshakes_max;
     std::map<std::string, runtime::PasswordHash> users;  // not a row: the table [users] of the file
     std::string read_only_users;                         // names, with commas
+    OidcSettings oidc;
+    Duration session_time = std::chrono::hours(12);
     std::string aclfile, audit_file, master_key_file;
     std::string enable_debug_command = "no";
     std::string no_majority = "close";

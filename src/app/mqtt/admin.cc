@@ -13,6 +13,8 @@
 #include "client/console/text.h"
 #include "client/console/text_file.h"
 #include "edge/shared/users/account.h"
+#include "edge/shared/users/passes.h"
+#include "edge/shared/users/sealed.h"
 #include "edge/shared/users/sight.h"
 #include "facet/topic/settings.h"
 #include "proto/mqtt/topic.h"
@@ -87,6 +89,10 @@ AdminReply answer_bridge_change(const AdminTarget& target, const Arguments& argu
                        "a bridge needs the rights +publish and +subscribe with all channels, "
                        "which the role admin has");
     auto change = CO_TRY(bridge_change_in(arguments));
+    const edge::Passes& passes = *target.guard.passes();
+    mqtt::Bridge& bridge = change.bridge;
+    if (bridge.password) bridge.password = passes.for_storage(edge::kOfBridge, *bridge.password);
+    bridge.files.key = passes.for_storage(edge::kOfBridge, bridge.files.key);
     const auto changed = CO_TRY(co_await node::change_mqtt_bridge(target.access, change));
     co_return json::Object().add("changed", changed);
 }

@@ -18,6 +18,7 @@
 #include "app/server/protection.h"
 #include "client/console/json_output.h"
 #include "client/console/text_file.h"
+#include "proto/http/webhooks.h"
 #include "runtime/epoll/tls/tls.h"
 #include "service/cluster/health/findings.h"
 #include "service/node/identity/keyspaces.h"
@@ -36,8 +37,8 @@ std::string read_file(const std::string& path, config::Said& said) {
 
 constexpr std::string_view kPemMark = "-----BEGIN ";
 
-// The exporter of spans cannot read files, so it gets their contents.
-config::Loaded with_trace_files(config::Loaded loaded) {
+// The clients on the shards cannot read files, so they get their contents.
+config::Loaded with_client_files(config::Loaded loaded) {
     edge::TraceSettings& trace = loaded.settings.gateway.trace;
     const auto read = [&loaded](const std::string& name, const std::string& path) {
         if (path.empty()) return std::string();
@@ -46,6 +47,15 @@ config::Loaded with_trace_files(config::Loaded loaded) {
             loaded.problems.push_back(name + ": " + path + " cannot be read, or is no PEM file");
         return text;
     };
+    config::OidcSettings& oidc = loaded.settings.oidc;
+    oidc.ca = read("oidc-ca", oidc.ca_file);
+    if (oidc.issuer.empty() != (oidc.client_id + oidc.audiences).empty())
+        loaded.problems.emplace_back(
+            "oidc-issuer must be given together with oidc-client-id or oidc-audiences");
+    edge::WebhookSettings& webhooks = loaded.settings.gateway.webhooks;
+    webhooks.ca = read("s3-webhook-ca", webhooks.ca_file);
+    if (const auto all = http::read_webhooks(webhooks.urls, webhooks.tokens); !all)
+        loaded.problems.push_back(all.error().context);
     trace.ca = read("trace-ca", trace.ca_file);
     trace.certificate = read("trace-cert", trace.certificate_file);
     trace.key = read("trace-key", trace.key_file);
@@ -176,7 +186,7 @@ config::Loaded configure(const ConfigOptions& options) {
         none.problems.push_back(std::move(trouble));
         return none;
     }
-    config::Loaded loaded = with_trace_files(config::load(said));
+    config::Loaded loaded = with_client_files(config::load(said));
     // If the directory cannot be read, the node reports that when it starts.
     const auto identity = identity_in(loaded.settings.data);
     if (!loaded.problems.empty() || !identity || identity->catalogue.empty()) return loaded;
@@ -246,7 +256,7 @@ int run_check_config(const ConfigOptions& options) {
     if (const std::string trouble = read_file(file, said); !trouble.empty())
         loaded.problems.push_back(trouble);
     else
-        loaded = with_trace_files(config::load(said));
+        loaded = with_client_files(config::load(said));
     for (std::string& problem : trouble_with_tls(loaded))
         loaded.problems.push_back(std::move(problem));
     if (const auto keys = read_master_keys(loaded.settings); !keys)

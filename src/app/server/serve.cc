@@ -175,6 +175,7 @@ public:
             if (keeper_) keeper_->on_catalogue();
         });
         node_->cluster().diagnoser().add_source([this] { return keyring_.findings(); });
+        node_->cluster().diagnoser().add_source([this] { return guard_.passes()->findings(); });
         node_->cluster().diagnoser().add_source([this] {
             return findings_of_open_ways(running_.settings, *node_->cluster().access().catalogue());
         });
@@ -231,8 +232,8 @@ private:
         for (const auto& waiting : said.waiting)
             log_.warn("SIGHUP: " + waiting);
         running_ = std::move(said.loaded);
-        guard_.configure(running_.settings);
         use_master_keys(std::move(*master_keys));
+        guard_.configure(running_.settings);
         parameters_.replace(running_.settings);
         if (node_->started()) tune_node();
         node_->cluster().repairs().tune(take_repair_options());
@@ -443,10 +444,11 @@ private:
         "asterias_tls_certificate_expires_seconds",
         "Expiry of the certificate of the Redis port, in seconds since 1970, or 0 without TLS.");
     Log log_;
-    Guard guard_{options_, [this] { return parameters_.live().acllog_max_len; }, registry_, log_};
+    runtime::AesGcm cipher_;
+    Guard guard_{options_, [this] { return parameters_.live().acllog_max_len; }, cipher_, registry_,
+                 log_};
     Parameters parameters_;
     NodeKeyring keyring_;
-    runtime::AesGcm cipher_;
     StoreKeys stores_{runtime_.shard(ShardId(0)), options_.data};
     std::vector<std::unique_ptr<port::Shard>> cutting_;  // only with cut-links-file
     std::unique_ptr<node::Node> node_;

@@ -185,8 +185,9 @@ enum class Section : uint8_t {
     Site = 8,      // the role of this cluster, and its other site
     Timeline = 9,  // the timeline and the readers of the stream (core/stream/readers.h)
     Pause = 10,    // of a restored cluster (pause.h); needs kv::Level::Histories
+    PassKey = 11,  // seals sessions and temporary keys; needs kv::Level::Histories
 };
-inline constexpr Section kLastSection = Section::Pause;
+inline constexpr Section kLastSection = Section::PassKey;
 
 struct Catalogue {
     uint64_t generation = 1;

@@ -71,12 +71,16 @@ struct Binding {
 // The prefix of the id of an S3 access key. The ids of other tokens are purely hexadecimal.
 inline constexpr std::string_view kAccessKeyStart = "AST";
 
+inline constexpr std::string_view kSealedStart = "\xff-sealed ";
+
 struct Token {
     std::string id;
     std::string digest;   // the token's SHA-256 in hexadecimal, or an access key's secret
     int64_t created = 0;  // seconds since 1970
     int64_t expires = 0;  // seconds since 1970, or 0 for never
     bool is_access_key() const { return id.starts_with(kAccessKeyStart); }
+    // The secret is encrypted with a master key (edge/shared/users/sealed.h).
+    bool is_sealed() const { return digest.starts_with(kSealedStart); }
     bool is_valid_at(int64_t second) const { return expires == 0 || second < expires; }
     bool operator==(const Token&) const = default;
 };

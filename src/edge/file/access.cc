@@ -92,16 +92,26 @@ Access::Verdict Access::decide(const BucketSettings& settings, const policy::Que
 Access::Verdict Access::judge(const BucketSettings& settings, const policy::Question& question,
                               const Details& details, std::string_view other_address) const {
     const Action action = question.action;
+    const auto evaluate = [&](const policy::Policy& policy) {
+        const int64_t allowance = kStepsOfRequestMax * (1 + std::ssize(claimed_addresses()));
+        const int64_t budget = std::min(policy::kStepsMax, allowance - steps);
+        policy::Inquiry inquiry{sender(), question, budget, other_address};
+        const policy::Policy::Effects found = policy.evaluate(inquiry);
+        steps += budget - inquiry.steps_left;
+        return found;
+    };
+    const Truth enough = details.any_key_will_do ? Truth::Maybe : Truth::Yes;
+    if (session_policy) {
+        const policy::Policy::Effects own = evaluate(*session_policy);
+        if (std::min(!own.denies, std::max(own.allows_the_public, own.allows_this_sender)) < enough)
+            return Verdict::NotAllowed;
+    }
     if ((changes_policy(action) || action == Action::GetBucketPolicy) && is_administrator())
         return Verdict::ByRules;
     policy::Policy::Effects effects;
     if (const auto* stored = policy_of(settings)) {
         if (!*stored) return Verdict::Denied;  // a later version has stored it
-        const int64_t allowance = kStepsOfRequestMax * (1 + std::ssize(claimed_addresses()));
-        const int64_t budget = std::min(policy::kStepsMax, allowance - steps);
-        policy::Inquiry inquiry{sender(), question, budget, other_address};
-        effects = (*stored)->evaluate(inquiry);
-        steps += budget - inquiry.steps_left;
+        effects = evaluate(**stored);
     }
     if (effects.denies >= (details.any_key_will_do ? Truth::Yes : Truth::Maybe))
         return Verdict::Denied;
@@ -109,7 +119,6 @@ Access::Verdict Access::judge(const BucketSettings& settings, const policy::Ques
     if (details.any_key_will_do ? runs(action) : rules_allow(question)) return Verdict::ByRules;
     // The author of a policy need not have the right to bypass a retention, so it cannot give it.
     if (changes_policy(action) || right_of(action) == FileRight::Bypass) return Verdict::NotAllowed;
-    const Truth enough = details.any_key_will_do ? Truth::Maybe : Truth::Yes;
     const bool is_allowed = (effects.allows_the_public >= enough &&
                              !blocks(settings, policy::kRestrictPublicBuckets)) ||
                             effects.allows_this_sender >= enough ||

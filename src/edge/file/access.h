@@ -6,6 +6,7 @@
 //    all rights on the whole bucket.
 // 4. An Allow of the policy, or an ACL, allows it. Neither can give the right to change the policy,
 //    or to bypass a retention.
+// If a temporary key has a policy, that policy must allow the request too.
 // Threading: one shard.
 #pragma once
 
@@ -17,6 +18,10 @@
 #include "proto/policy/acl.h"
 #include "proto/policy/question.h"
 #include "proto/resp/command_table.h"
+
+namespace asterias::policy {
+struct Policy;
+}  // namespace asterias::policy
 
 namespace asterias::edge {
 
@@ -47,6 +52,7 @@ public:
     bool is_anonymous() const { return user.is_guest && user.shown_name() == users::kDefault; }
 
     User user;
+    std::shared_ptr<const policy::Policy> session_policy{};
     // A foreign web page may have sent the request, so its address earns it nothing.
     bool is_doubted = false;
     // Adds what only the protocol knows. It runs when a policy is first asked.

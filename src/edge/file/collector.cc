@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "edge/file/files.h"
+#include "edge/file/webhooks.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
 #include "edge/shared/worker.h"
@@ -60,6 +61,7 @@ public:
 
     // Names the targets that accept no events. service/file reports late arrivals.
     std::vector<admin::Finding> findings() const;
+    port::Task<> close() { return webhooks_.close(); }
 
 private:
     using Reached = file::FileOutcome<edge::Files::TopicPtr>;
@@ -83,6 +85,7 @@ private:
     Instant pass_began_{};
     std::map<std::string, OutboxFailures> outbox_failures_;  // by outbox
     Counter &arrivals_, &events_;
+    WebhookSender webhooks_{gateway_, events_};
     edge::Anchor<Courier> courier_anchor_{*this};
 };
 
@@ -249,6 +252,7 @@ public:
     std::vector<admin::Finding> findings() const override {
         return has_keyspace() && leads() ? courier_.findings() : std::vector<admin::Finding>();
     }
+    port::Task<> close() override { return courier_.close(); }
 
 private:
     void on_notification() override {
@@ -305,10 +309,10 @@ Courier::Courier(edge::Context& gateway)
                                    "Messages about new files that this node has put into queues.")),
       events_(gateway.registry.counter(
           "asterias_file_events_total",
-          "Events of buckets that this node has put into queues and topics.")) {}
+          "Events of buckets that this node has delivered to queues, topics and webhooks.")) {}
 
 std::vector<admin::Finding> Courier::findings() const {
-    std::vector<admin::Finding> all;
+    std::vector<admin::Finding> all = webhooks_.findings();
     for (const auto& [outbox, trouble] : outbox_failures_) {
         const auto target = file::target_in(outbox);
         if (!target || !trouble.streak.has_lasted(gateway_.now())) continue;
@@ -319,21 +323,26 @@ std::vector<admin::Finding> Courier::findings() const {
                            "Create that target, or make room in it. The events are kept until it "
                            "accepts them. asterias file ls shows the rules that send them.")
                 .about({target->name}));
-        if (all.size() == kTargetsReported) break;
+        if (all.size() >= kTargetsReported) break;
     }
     return all;
 }
 
 file::ReadChores Courier::question() const {
-    file::ReadChores asked{after_queue_};
+    file::ReadChores asked{after_queue_, webhooks_.taken()};
     for (const auto& [outbox, trouble] : outbox_failures_)
         if (trouble.retry_at > gateway_.now()) asked.skipped.push_back(outbox);
+    std::ranges::sort(asked.skipped);
     return asked;
 }
 
 void Courier::work(file::PendingWork pending_work) {
     after_queue_ = pending_work.outbox.queue;
     if (pending_work.messages.empty()) return end_pass(pending_work.totals);
+    if (webhooks_.take(after_queue_)) {
+        has_moved_ = true;
+        return end_round(Next::GoOn);
+    }
     if (const auto known = outbox_failures_.find(after_queue_); known != outbox_failures_.end()) {
         const bool is_due = known->second.retry_at <= gateway_.now();
         const bool is_reachable = known->second.is_reachable;

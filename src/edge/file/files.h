@@ -103,6 +103,7 @@ public:
     // Returns false until `asterias upgrade finalize` has raised the cluster to kv::Level::Packs.
     bool is_upgraded() const;
     const port::FileCipher* cipher() const { return gateway_.options.cipher; }  // may be null
+    const WebhookSettings& webhooks() const { return gateway_.options.webhooks; }
     Duration lifecycle_day() const { return gateway_.options.lifecycle_day; }
 
     SettingsCache settings;

@@ -1,4 +1,5 @@
-module(DEPS base wire/admin wire/errors port core/store core/users facet/chunk facet/file
+module(COLD webhooks
+       DEPS base wire/admin wire/errors port core/store core/users facet/chunk facet/file
             facet/file_commands facet/queue facet/rights facet/topic_commands proto/policy
-            proto/resp service/feed edge/shared edge/topic
+            proto/resp service/feed edge/shared edge/topic proto/http
        TEST_DEPS runtime/sim runtime/epoll)

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "edge/http/gate.h"
+#include "edge/http/login.h"
 #include "edge/http/openapi.h"
 #include "facet/all/tables.h"
 #include "wire/json/json.h"
@@ -162,6 +163,8 @@ std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     for (const grammar::Table table : kv::command_tables())
         api.add_commands(table, serve_command);
     door->add({"/v1/whoami", "GET", Rule::Data, show_user});
+    if (edge::Guard* guard = gateway.options.guard; guard && guard->passes())
+        add_login_routes(*door, *guard);
     door->add({"/v1/openapi.json", "GET", Rule::File,
                [&gateway, paths = std::move(paths), page = Response()](Request&) mutable {
                    if (page.body.empty())

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <array>
 
+#include "edge/http/limits.def"
+#include "edge/shared/users/passes.h"
 #include "facet/rights/check.h"
+#include "port/co_try.h"
 #include "port/sync.h"
 #include "proto/http/request.h"
 #include "proto/resp/errors.h"
@@ -39,6 +42,15 @@ Response unauthorized(const Request& request, std::string_view detail) {
                        (request.header(kPageHeader) ? "Asterias-Page" : "Basic") +
                        " realm=\"asterias\", charset=\"UTF-8\"\r\n";
     return response;
+}
+
+// Returns the session or the provider's token of a request, or an empty text.
+std::string pass_in(const Request& request, const edge::Passes& passes) {
+    std::string_view rest = request.header("authorization").value_or("");
+    if (!http::is_named(http::cut(rest, " "), "bearer")) return {};
+    rest = http::trimmed(rest);
+    return std::string(rest.starts_with(edge::kSessionStart) || !passes.issuer().empty() ? rest
+                                                                                         : "");
 }
 
 // Secrets belong into a body, but a client may have put one into the query.
@@ -91,7 +103,7 @@ bool Gate::is_protected(const Request& request, Rule rule) const {
 }
 
 bool Gate::needs_user(const Request& request, Rule rule) const {
-    return is_protected(request, rule) && logins_.has_users_or_is_closed();
+    return rule != Rule::Login && is_protected(request, rule) && logins_.has_users_or_is_closed();
 }
 
 bool Gate::is_own(std::string_view host) const { return http::is_own_host(host, options_.names); }
@@ -134,12 +146,45 @@ std::optional<Response> Gate::check(const Request& request, Rule rule) const {
     if (!is_own(host)) return unknown_name(host);
     if (http::lower(request.header("content-encoding").value_or("identity")) != "identity")
         return problem(415, "a body cannot be compressed; send it without Content-Encoding");
+    if (rule == Rule::Login && (request.chunked || request.length > kSignOnBytesMax))
+        return problem(413, "this path needs a Content-Length of at most 16 KiB (login-bytes-max)");
     return rule == Rule::File ? std::nullopt : check_origin(request, host);
+}
+
+// For the session of a local user, the result has only the pass, whose password is still unchecked.
+port::Task<Result<edge::User>> Gate::user_of_bearer(std::string token) {
+    edge::Passes& passes = *options_.guard->passes();
+    if (!token.starts_with(edge::kSessionStart))
+        co_return co_await passes.user_of_token(shard_, std::move(token));
+    const edge::PassPtr pass = CO_TRY(
+        passes.open(edge::Passes::Use::Console, token, shard_.clock().wall().millis() / 1000));
+    co_return pass->is_of_provider ? passes.user_of(pass) : edge::User{.pass = pass};
 }
 
 port::Task<std::optional<Response>> Gate::authenticate(Request& request, Rule rule) {
     using Verdict = edge::Guard::Verdict;
-    const auto given = edge::credentials_in(request.header("authorization").value_or(""));
+    auto given = edge::credentials_in(request.header("authorization").value_or(""));
+    edge::Passes* passes = options_.guard->passes();
+    edge::PassPtr session;
+    if (const std::string token = given || !passes ? "" : pass_in(request, *passes);
+        !token.empty()) {
+        auto user = co_await user_of_bearer(token);
+        if (!user && user.error().code == Errc::Unavailable)
+            co_return problem(503, "TRYAGAIN " + user.error().context);
+        if (!user) {
+            logins_.record_wrong_password(request.peer, "");
+            co_return unauthorized(request, "WRONGPASS " + user.error().context);
+        }
+        session = user->pass;
+        passes->review_at(session->expires);
+        if (session->is_of_provider) {
+            request.user = std::move(*user);
+            logins_.record({edge::AuditEvent::Kind::Login,
+                            logins_.actor(request.user, request.peer), "login", "oidc"});
+            co_return authorize(request, rule);
+        }
+        given = {session->user, session->proof};
+    }
     if (!given) {
         auto user = logins_.without_password(request.peer);
         if (!user || request.header("authorization")) co_return unauthorized(request, kNeedsUser);
@@ -159,6 +204,7 @@ port::Task<std::optional<Response>> Gate::authenticate(Request& request, Rule ru
         co_return unauthorized(request, resp::kWrongPassword);
     }
     request.user = std::move(*user);
+    request.user.pass = session;
     co_return authorize(request, rule);
 }
 
@@ -184,7 +230,7 @@ std::optional<Response> Gate::seat(const Request& request, edge::Seat& seat) con
 }
 
 bool Gate::review(Request& request, Rule rule) const {
-    if (!is_protected(request, rule)) return true;
+    if (rule == Rule::Login || !is_protected(request, rule)) return true;
     auto user = logins_.renewed(request.user);
     if (!user) return false;
     request.user = std::move(*user);
@@ -193,7 +239,8 @@ bool Gate::review(Request& request, Rule rule) const {
 
 // A change of users is recorded where it is made, with what it does.
 void Gate::record(const Request& request, Rule rule, int status) const {
-    if (rule == Rule::Data || rule == Rule::File || !request.changes()) return;
+    if (rule == Rule::Data || rule == Rule::File || rule == Rule::Login || !request.changes())
+        return;
     if (rule == Rule::Users && status == 200) return;
     logins_.record({edge::AuditEvent::Kind::Change, logins_.actor(request.user, request.peer),
                     described(request), "status " + std::to_string(status)});

@@ -43,6 +43,7 @@ public:
     void record(const Request& request, Rule rule, int status) const;
 
 private:
+    port::Task<Result<edge::User>> user_of_bearer(std::string token);
     std::optional<Response> authorize(const Request& request, Rule rule) const;
     bool is_closed() const;
     bool is_protected(const Request& request, Rule rule) const;

@@ -1,4 +1,4 @@
-module(COLD commands first_shard openapi pages
+module(COLD commands first_shard login openapi pages
        DEPS base wire/errors wire/json wire/admin port core/dial core/store proto/resp proto/http
             proto/trace service/execute edge/shared facet/all facet/parse core/feed service/feed
             core/users facet/rights facet/names facet/queue facet/topic_commands

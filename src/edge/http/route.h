@@ -80,6 +80,7 @@ enum class Rule : uint8_t {
     Status,    // like Probe, until the cluster stores a user
     Order,     // a GET is checked like Status; a POST must not come from a web page
     File,      // needs a known Host header
+    Login,     // like Operator, but needs no user, and takes only a small body
     Operator,  // needs a known Host, the same origin, and asterias.view or asterias.operate
     Users,     // like Operator, but needs the right to ACL LIST or ACL SETUSER
     Data,      // like Operator, but each command checks the user's rights

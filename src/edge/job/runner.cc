@@ -9,6 +9,8 @@
 #include "edge/shared/context.h"
 #include "edge/shared/feature.h"
 #include "edge/shared/held_lease.h"
+#include "edge/shared/users/passes.h"
+#include "edge/shared/users/sealed.h"
 #include "edge/shared/worker.h"
 #include "facet/job/requests.h"
 #include "facet/job/spec.h"
@@ -319,10 +321,13 @@ HeldCopy::HeldCopy(edge::Context& gateway, const Options& options, const job::Or
       tell_(std::move(tell)) {
     job::Spec spec = members::decode<job::Spec>(order.spec).value();
     grace_ = milliseconds(spec.grace_ms);
-    for (const job::Variable& secret : spec.secrets) {
-        if (secret.value != job::kLeftOutSecret) continue;
+    for (job::Variable& secret : spec.secrets) {
+        const auto opened = edge::unseal(gateway.options.cipher, edge::kOfJob, secret.value);
+        if (opened && secret.value != job::kLeftOutSecret) continue;
         phase_ = job::Phase::Ended;
-        ending_.reason = "the restored backup lacked its secrets; kill the job, and start it again";
+        ending_.reason =
+            !opened ? opened.error().context
+                    : "the restored backup lacked its secrets; kill the job, and start it again";
         return;
     }
     port::Launch launch = launch_of(gateway, options, order, std::move(spec));
@@ -466,17 +471,34 @@ namespace asterias::edge {
 namespace {
 
 class JobFeature final : public Feature {
+public:
+    explicit JobFeature(Guard* guard) : passes_(guard ? guard->passes() : nullptr) {}
+
+private:
+    void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
+               Show show) override {
+        if (auto request = job::request_in(command); passes_ && !request.spec.secrets.empty()) {
+            for (job::Variable& secret : request.spec.secrets)
+                secret.value = passes_->for_storage(kOfJob, secret.value);
+            command.values = job::command_of(request).values;
+        }
+        Feature::start(client, spec, std::move(command), show);
+    }
     std::optional<NotificationKey> notification_key_of(const kv::Command& command) const override {
         const auto request = job::request_in(command);
         if (!request.wait_ms) return std::nullopt;
         return NotificationKey{job::notification_of_program(request.name), *request.wait_ms};
     }
+
+    const Passes* const passes_;
 };
 
 }  // namespace
 
 // JOB.LOGS with WAIT blocks until the store sends a notification about the job.
 
-std::unique_ptr<Feature> make_job_feature(Gateway&) { return std::make_unique<JobFeature>(); }
+std::unique_ptr<Feature> make_job_feature(Gateway& gateway) {
+    return std::make_unique<JobFeature>(gateway.options.guard);
+}
 
 }  // namespace asterias::edge

@@ -5,6 +5,7 @@
 #include "facet/file/events/calls.h"
 #include "facet/queue/names.h"
 #include "facet/topic/calls.h"
+#include "proto/http/webhooks.h"
 #include "proto/s3/notifications.h"
 
 namespace asterias::edge_s3 {
@@ -83,7 +84,10 @@ Checked<file::EventRule> stored_event_rule(const s3::Notification& given) {
                          .given_suffix = given.given_suffix};
     for (const std::string& name : rule.events)
         TRY(check_event_name(name, rule.is_minio));
-    TRY(check_target_name(rule.target));
+    if (given.is_webhook)
+        rule.target = file::webhook_target(given.target);
+    else
+        TRY(check_target_name(rule.target));
     return rule;
 }
 
@@ -93,7 +97,10 @@ Checked<> permit_event_rule(S3Call& call, const file::EventRule& rule) {
     TRY(call.permit(Action::ListBucket, keys, true));
     TRY(call.permit(Action::ListBucketVersions, keys, true));
     if (rule.is_minio) TRY(call.permit(Action::GetObject, keys, true));
-    return call.permit_target(rule.target);
+    const std::string webhook = file::webhook_of(rule.target);
+    if (webhook.empty()) return call.permit_target(rule.target);
+    if (http::read_webhooks(call.files.webhooks().urls, "").value().contains(webhook)) return {};
+    return s3::invalid(rule.target.shown() + " is not in the setting s3-webhooks of this node");
 }
 
 // The references must outlive the task.
@@ -102,6 +109,7 @@ Served expect_targets(S3Call& call, const std::vector<file::EventRule>& rules) {
                        "true"))
         co_return Checked<>();
     for (const file::EventRule& rule : rules) {
+        if (!file::webhook_of(rule.target).empty()) continue;
         auto reached = co_await call.files.reach(rule.target);
         if (!reached && reached.error().why == file::Refusal::NoObject)
             co_return s3::invalid(rule.target.shown() + " of " + rule.arn +

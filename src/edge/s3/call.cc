@@ -3,7 +3,9 @@
 #include "core/users/users.h"
 #include "edge/s3/browser/form.h"
 #include "edge/s3/limits.def"
+#include "edge/s3/rights/sts.h"
 #include "port/compute.h"
+#include "proto/policy/policy.h"
 
 namespace asterias::edge_s3 {
 namespace {
@@ -125,6 +127,20 @@ Checked<edge::User> S3Call::user_of(const s3::Claim& claim, int64_t second) {
     auto secret = known ? known->secret_of(id, second) : std::nullopt;
     if (known && !secret) secret = known->secret_of(id = users::stored_key_id(id), second);
     auto user = secret ? known->by_token(id, *secret, second) : std::nullopt;
+    if (const auto token = request.header("x-amz-security-token");
+        token && !user && parts_.guard->passes()) {
+        auto holder = holder_of_temporary_key(*parts_.guard, claim, *token, second);
+        if (!holder) {
+            parts_.logins.record_wrong_password(exchange.peer(), "");
+            return holder;
+        }
+        user = std::move(*holder);
+        secret = user->pass->secret;
+        // A policy that this version cannot read allows nothing.
+        if (const std::string& text = user->pass->policy; !text.empty())
+            access_.session_policy = std::make_shared<policy::Policy>(
+                policy::Policy::parse_for_session(text).value_or(policy::Policy()));
+    }
     auto chain = user ? s3::verify(request, claim, *secret)
                       : s3::fault(403, "InvalidAccessKeyId",
                                   "the access key is unknown, revoked or expired, or its user is "

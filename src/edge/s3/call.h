@@ -25,6 +25,7 @@ struct S3Parts {
     edge::Files& files;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_keys;
+    edge::Guard* guard = nullptr;
     size_t document_bytes = 0;  // the total size of the XML bodies of running requests
 };
 

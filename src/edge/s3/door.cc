@@ -9,6 +9,7 @@
 #include "edge/s3/browser/cors.h"
 #include "edge/s3/browser/form.h"
 #include "edge/s3/call.h"
+#include "edge/s3/rights/sts.h"
 #include "edge/shared/context.h"
 #include "edge/shared/gateway.h"
 #include "edge/web/exchange.h"
@@ -156,13 +157,21 @@ public:
           ids_(gateway),
           parts_{edge::files_of(gateway),
                  {gateway.shard, gateway.options.guard, "s3"},
-                 edge::WrongPasswordLog(gateway.log.named("s3"))},
+                 edge::WrongPasswordLog(gateway.log.named("s3")),
+                 gateway.options.guard},
           hosts_{options.domains, options.names + "," + options.advertised_host} {}
 
     port::Task<> serve(edge_web::Exchange& exchange) override {
         const std::string id = ids_.assign(exchange);
         // A cache must not give a page the response to a request of another origin, or of none.
         exchange.add_field("Vary", "Origin");
+        if (is_for_sts(exchange.head())) {
+            const Checked<> served = co_await serve_sts(parts_, exchange, id);
+            if (served) co_return;
+            recorder_.count_refusal(served.error().message);
+            ids_.log(id, exchange.head(), served.error());
+            co_return send_sts_fault(exchange, served.error(), id);
+        }
         s3::Name name;
         const Checked<> served = co_await run(exchange, name);
         if (!served) send_fault(exchange, id, name, served.error());

@@ -78,7 +78,7 @@ const users::Token* signing_key_of(const edge::User& user, int64_t second) {
     if (!user.account) return nullptr;
     const users::Token* best = nullptr;
     for (const users::Token& token : user.account->user.tokens)
-        if (token.is_access_key() &&
+        if (token.is_access_key() && !token.is_sealed() &&
             last_second_of(token) > (best ? last_second_of(*best) : second))
             best = &token;
     return best;

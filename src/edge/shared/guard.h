@@ -22,6 +22,8 @@ inline constexpr const char* kDefaultUser = "default";
 inline constexpr std::string_view kBusyPasswords =
     "TRYAGAIN nothing was done: too many passwords are being checked; send the command again";
 
+class Passes;
+
 class Guard {
 public:
     enum class Verdict : unsigned char {
@@ -45,6 +47,7 @@ public:
 
     // The present users. If this is null, the guard stores none, and need not have what follows.
     virtual DirectoryPtr directory() const { return nullptr; }
+    virtual Passes* passes() { return nullptr; }
     // Whether check() has found this password right, and the user still has it.
     virtual bool remembers(const std::string& /*user*/, std::string_view /*password*/) const {
         return false;

@@ -61,4 +61,41 @@ void HttpClient::give_up(Error why) {
     timer_.start(Duration(), [this] { connection_.reset(); });
 }
 
+port::Task<http::Response> EndpointClient::send(HttpClient::Request request) {
+    if (!client_ || !client_->is_reusable()) {
+        const Result<> connected = co_await connect();
+        if (!connected) co_return http::Response{.failure = connected.error()};
+    }
+    request.target = endpoint_.target;
+    request.headers.emplace(request.headers.begin(), "Host", endpoint_.authority);
+    request.headers.emplace_back("User-Agent", "asterias");
+    co_return co_await client_->send(std::move(request));
+}
+
+void EndpointClient::cancel() {
+    is_cancelled_ = true;
+    if (client_) client_->cancel();
+}
+
+port::Task<Result<>> EndpointClient::connect() {
+    constexpr Duration kConnectTime = seconds(3);
+    client_.reset();
+    const port::Address named{endpoint_.host, endpoint_.port};
+    const auto addresses = co_await shard_.net().look_up(named, kConnectTime);
+    Result<std::unique_ptr<port::Connection>> made =
+        fail(Errc::Unavailable, "its name cannot be resolved");
+    for (size_t i = 0; addresses && i < addresses->size() && !made && !is_cancelled_; ++i) {
+        const port::Address address = (*addresses)[i];
+        const port::ServerTrust trust{address.host == named.host ? "" : named.host, authorities_};
+        if (endpoint_.has_tls)
+            made = co_await shard_.net().connect_tls(address, trust, kConnectTime);
+        else
+            made = co_await shard_.net().connect_plain(address, kConnectTime);
+    }
+    if (is_cancelled_) co_return fail(Errc::Cancelled, "the node is stopping");
+    if (!made) co_return std::unexpected(made.error());
+    client_.emplace(shard_, std::move(*made));
+    co_return Result<>();
+}
+
 }  // namespace asterias::edge

@@ -12,6 +12,7 @@
 #include "port/net.h"
 #include "port/sync.h"
 #include "proto/http/response.h"
+#include "proto/http/url.h"
 
 namespace asterias::edge {
 
@@ -50,6 +51,28 @@ private:
     port::Signal ended_;
     Timer timer_;
     std::unique_ptr<port::Connection> connection_;
+};
+
+// Sends requests, one at a time, to a server that the operator has named. It connects when needed.
+class EndpointClient {
+public:
+    // `authorities` is PEM, or empty for those of the system.
+    EndpointClient(port::Shard& shard, http::Endpoint endpoint, std::string authorities)
+        : shard_(shard), endpoint_(std::move(endpoint)), authorities_(std::move(authorities)) {}
+
+    // Sets the target and Host. Await it before this object is destroyed.
+    port::Task<http::Response> send(HttpClient::Request request);
+    // As HttpClient::cancel(), but an attempt to connect runs to its end.
+    void cancel();
+
+private:
+    port::Task<Result<>> connect();
+
+    port::Shard& shard_;
+    const http::Endpoint endpoint_;
+    const std::string authorities_;
+    std::optional<HttpClient> client_;
+    bool is_cancelled_ = false;
 };
 
 }  // namespace asterias::edge

@@ -32,6 +32,12 @@ inline constexpr std::string_view kRedisVersion = "8.8.0";  // whose commands th
 // Whom DEBUG obeys: enable-debug-command.
 enum class DebugFor : unsigned char { Nobody, Loopback, Everybody };
 
+// The settings s3-webhooks, s3-webhook-tokens and s3-webhook-ca.
+struct WebhookSettings {
+    std::string urls{}, tokens{}, ca_file{};
+    std::string ca{};  // the content of that file
+};
+
 struct Options : Live {
     size_t connections_max = 10000;                  // maxclients, of the node
     size_t shard_connections_max = SIZE_MAX;         // that this shard has descriptors for
@@ -55,6 +61,7 @@ struct Options : Live {
     Duration drain_timeout =
         seconds(1);  // how long a node that stops waits for the answers it owes
     TraceSettings trace{};
+    WebhookSettings webhooks{};
     // These outlive the gateway.
     Guard* guard = nullptr;                    // nullptr: it is open
     Parameters* parameters = nullptr;          // nullptr: there is nothing to set

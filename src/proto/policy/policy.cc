@@ -205,7 +205,11 @@ Result<void> add_conditions(Statement& statement, const json::Value& block, bool
     return {};
 }
 
-Result<Statement> statement_of(const json::Value& value, bool has_variables) {
+bool is_of_other_service(const std::string& action) {
+    return action.starts_with("kms:") || action.starts_with("sts:") || action.starts_with("admin:");
+}
+
+Result<Statement> statement_of(const json::Value& value, bool has_variables, bool is_of_session) {
     TRY(check_members(value, "a statement",
                       {"Sid", "Effect", "Principal", "NotPrincipal", "Action", "NotAction",
                        "Resource", "NotResource", "Condition"}));
@@ -213,15 +217,21 @@ Result<Statement> statement_of(const json::Value& value, bool has_variables) {
     if (!statement.denies && value.string("Effect") != "Allow")
         return malformed("Effect must be Allow or Deny");
 
-    const Element principal = TRY(element_of(value, "Principal"));
-    if (principal.is_negated && !statement.denies) return malformed("NotPrincipal needs Deny");
-    statement.principals = TRY(principals_of(principal.value));
-    statement.negates_principals = principal.is_negated;
+    if (is_of_session) {
+        if (value.has("Principal") || value.has("NotPrincipal"))
+            return malformed("the policy of a temporary key has no Principal");
+        statement.principals.has_everyone = true;
+    } else {
+        const Element principal = TRY(element_of(value, "Principal"));
+        if (principal.is_negated && !statement.denies) return malformed("NotPrincipal needs Deny");
+        statement.principals = TRY(principals_of(principal.value));
+        statement.negates_principals = principal.is_negated;
+    }
 
     const Element action = TRY(element_of(value, "Action"));
     const std::vector<std::string> actions = TRY(texts_of(action.value, "Action"));
     for (const std::string& text : actions)
-        TRY(add_action(statement, text));
+        if (!is_of_session || !is_of_other_service(text)) TRY(add_action(statement, text));
     if (action.is_negated)
         statement.actions.flip();
     else if (statement.denies)
@@ -232,6 +242,7 @@ Result<Statement> statement_of(const json::Value& value, bool has_variables) {
     for (const std::string& text : resources) {
         const auto name =
             text == "*" ? std::optional<std::string_view>(text) : resource_in(text, "s3");
+        if (!name && is_of_session && resource_in(text, "kms")) continue;
         if (!name) return malformed("the resource " + text + " does not begin with arn:aws:s3:::");
         statement.resources.push_back(TRY(Pattern::parse(*name, {.has_variables = has_variables})));
     }
@@ -279,7 +290,7 @@ Result<void> Policy::check_resources(const std::string& bucket) const {
 
 // Reads the JSON of a policy.
 
-Result<Policy> Policy::parse(std::string_view text) {
+static Result<Policy> policy_in(std::string_view text, bool is_of_session) {
     if (text.size() > kPolicyBytesMax)
         return malformed("a policy may have 64 KiB (s3-policy-bytes-max)");
     const auto root = json::parse(Bytes::copy(text));
@@ -293,8 +304,11 @@ Result<Policy> Policy::parse(std::string_view text) {
     if (!statements) return malformed("a policy needs Statement");
     Policy policy;
     for (const json::Value& statement : items_of(*statements))
-        policy.statements.push_back(TRY(statement_of(statement, has_variables)));
+        policy.statements.push_back(TRY(statement_of(statement, has_variables, is_of_session)));
     return policy;
 }
+
+Result<Policy> Policy::parse(std::string_view text) { return policy_in(text, false); }
+Result<Policy> Policy::parse_for_session(std::string_view text) { return policy_in(text, true); }
 
 }  // namespace asterias::policy

@@ -32,6 +32,8 @@ struct Policy {
 
     // Errors: InvalidArgument, with a sentence for the author of the policy.
     static Result<Policy> parse(std::string_view text);
+    // The policy of a temporary key has no principals, and may also name other services than S3.
+    static Result<Policy> parse_for_session(std::string_view text);
     // Refuses a policy with a resource that lies outside of the bucket. Errors: as for parse().
     Result<void> check_resources(const std::string& bucket) const;
 

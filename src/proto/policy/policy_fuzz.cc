@@ -13,6 +13,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     CHECK(policy::Acl::parse(acl.text()) == acl, "an ACL is read as it was written");
     std::ignore = policy::Network::parse(line);
     std::ignore = policy::second_in(line);
+    std::ignore = policy::Policy::parse_for_session(text.substr(0, end));
 
     const auto parsed = policy::Policy::parse(text.substr(0, end));
     if (!parsed) return 0;

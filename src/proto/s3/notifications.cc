@@ -39,8 +39,10 @@ Checked<> read_target(Notification& rule, bool wants_topic) {
     http::cut(rest, ":");  // the region
     if (rule.is_minio) {
         const std::string type(rest.substr(rest.rfind(':') + 1));
-        if (type != "amqp" && type != "kafka")
-            return unsupported("MinIO's targets of the type '" + type + "'; use amqp or kafka");
+        rule.is_webhook = type == "webhook";
+        if (type != "amqp" && type != "kafka" && !rule.is_webhook)
+            return unsupported("MinIO's targets of the type '" + type +
+                               "'; use amqp, kafka or webhook");
         rule.is_topic = type == "kafka";
         rest.remove_suffix(type.size() + 1);
     } else {

@@ -3,6 +3,7 @@
 //
 //     arn:aws:sqs:REGION:ACCOUNT:QUEUE      arn:minio:sqs:REGION:QUEUE:amqp
 //     arn:aws:sns:REGION:ACCOUNT:TOPIC      arn:minio:sqs:REGION:TOPIC:kafka
+//                                           arn:minio:sqs:REGION:NAME:webhook
 //
 // Threading: values and pure functions.
 #pragma once
@@ -17,7 +18,7 @@ struct Notification {
     std::string given_prefix{}, given_suffix{};
     // The remaining members are derived from those above.
     std::string prefix{}, suffix{};  // what a key must begin and end with
-    bool is_minio = false, is_topic = false;
+    bool is_minio = false, is_topic = false, is_webhook = false;
     std::string target{};
 };
 

@@ -43,7 +43,7 @@ TEST(Notifications, AnArnNamesItsTarget) {
     for (const char* arn : {"", "q", "arn:aws:sqs::q", "arn:aws:sqs:::", "urn:aws:sqs:::q",
                             "arn:aws:lambda:::q", "arn:minio:sns::q:kafka", "arn:aws:sqs:::%"})
         EXPECT_EQ(code_for(rule(arn)), "InvalidArgument") << arn;
-    EXPECT_EQ(code_for(rule("arn:minio:sqs::1:webhook")), "NotImplemented");
+    EXPECT_EQ(code_for(rule("arn:minio:sqs::1:nats")), "NotImplemented");
     EXPECT_EQ(code_for("<EventBridgeConfiguration/>"), "NotImplemented");
     EXPECT_EQ(code_for("<Other/>"), "MalformedXML");
 }

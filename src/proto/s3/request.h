@@ -45,6 +45,7 @@ struct Request {
     std::optional<uint64_t> length;  // of the body, unless it has the chunks of HTTP
     bool has_bucket_in_host = false;
     http::Pairs form_signature{};  // the fields that sign a form, with names in lower case
+    std::string sts_body_hash{};   // in hexadecimal, if this is a request to the service STS
 
     std::optional<std::string_view> header(std::string_view lower) const;
     // Returns the header whose name is the two texts in a row.

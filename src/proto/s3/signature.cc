@@ -35,15 +35,18 @@ std::unexpected<Fault> expired() { return fault(403, "AccessDenied", "Request ha
 // --- claims --------------------------------------------------------------------------------------
 
 // `life` is how long the signature holds after its date.
-Checked<Claim> finish_claim(Claim claim, std::string_view credential, int64_t life) {
+Checked<Claim> finish_claim(Claim claim, std::string_view credential, int64_t life,
+                            const std::string& service = "s3") {
     claim.key_id = http::cut(credential, "/");
     claim.scope = credential;
     const auto second = parse_compact_date(claim.date);
     if (!second && !claim.is_presigned) return undated();
     if (!second) return malformed(claim, "X-Amz-Date must have the form 20130524T000000Z");
     if (!credential.starts_with(claim.date.substr(0, 8) + "/") ||
-        !credential.ends_with("/s3/aws4_request") || std::ranges::count(credential, '/') != 3)
-        return malformed(claim, "the credential must be KEY/DATE/REGION/s3/aws4_request");
+        !credential.ends_with("/" + service + "/aws4_request") ||
+        std::ranges::count(credential, '/') != 3)
+        return malformed(claim,
+                         "the credential must be KEY/DATE/REGION/" + service + "/aws4_request");
     if (claim.signature.empty() || claim.signed_headers.empty())
         return malformed(claim, "the signature or the list of signed headers is missing");
     claim.not_before = *second - kSkewSecondsMax;
@@ -89,7 +92,8 @@ Checked<Claim> claim_in_header(const Request& request, std::string_view header) 
         if (name == "SignedHeaders") claim.signed_headers = value;
         if (name == "Signature") claim.signature = value;
     }
-    return finish_claim(std::move(claim), credential, kSkewSecondsMax);
+    return finish_claim(std::move(claim), credential, kSkewSecondsMax,
+                        request.sts_body_hash.empty() ? "s3" : "sts");
 }
 
 Checked<Claim> claim_in_query(const Request& request) {
@@ -184,6 +188,7 @@ std::string canonical_query(const Request& request) {
 }
 
 Checked<std::string> signed_payload(const Request& request, const Claim& claim) {
+    if (!request.sts_body_hash.empty()) return request.sts_body_hash;
     const auto hash = request.header("x-amz-content-sha256");
     if (claim.is_presigned && !claim.signed_headers.contains("x-amz-content-sha256"))
         return "UNSIGNED-PAYLOAD";

@@ -114,7 +114,10 @@ std::vector<Element> Element::children(std::string_view name) const {
 Document::Document(std::string_view root) : open_{root} {
     out_.append("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<").append(root);
     const bool is_bare = root == "Error" || root == "PostResponse";
-    out_ += is_bare ? ">" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
+    const bool is_of_sts = root == "ErrorResponse" || root.starts_with("AssumeRole");
+    out_ += is_bare     ? ">"
+            : is_of_sts ? " xmlns=\"https://sts.amazonaws.com/doc/2011-06-15/\">"
+                        : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
 }
 
 Document& Document::open(std::string_view name, std::string_view attributes) {

@@ -21,6 +21,7 @@ inline constexpr std::string_view kCursor = "cursor";
 inline constexpr std::string_view kHttp = "http";
 inline constexpr std::string_view kUsers = "users";
 inline constexpr std::string_view kUserPages = "user-pages";
+inline constexpr std::string_view kMasterKey = "master-key";
 inline constexpr std::string_view kSlice = "slice";
 inline constexpr std::string_view kCatalogue = "catalogue";
 inline constexpr std::string_view kScrub = "scrub";

@@ -224,10 +224,11 @@ DevDashboard::DevDashboard(port::Shard& shard, LocalCluster& cluster, edge_http:
                            std::string(r.header("authorization").value_or(""))});
     };
     door.add({"/v1/admin/*", "GET, POST", Rule::Operator, pass_on});
-    for (const char* path : {"/v1/command", "/v1/transaction"})
+    for (const char* path : {"/v1/command", "/v1/transaction", "/v1/login"})
         door.add({path, "POST", Rule::Data, pass_on});
     for (const char* path : {"/v1/whoami", "/v1/file/link"})
         door.add({path, "GET", Rule::Data, pass_on});
+    door.add({"/v1/login/oidc", "GET, POST", Rule::Login, pass_on});
     sampler_.note({"good", "The cluster started"});
 }
 

@@ -95,7 +95,7 @@ def test_the_changes_of_all_doors_reach_a_queue(node: Any, s3: Any, bucket: str)
 def test_what_cannot_be_delivered_is_refused(node: Any, s3: Any, bucket: str) -> None:
     arn = f"arn:minio:sqs::{new_queue(node)}:amqp"
     assert configure(s3, bucket, rule(arn, CREATED, "s3:ObjectAccessed:*")) == "InvalidArgument"
-    assert configure(s3, bucket, rule("arn:minio:sqs::1:webhook", CREATED)) == "NotImplemented"
+    assert configure(s3, bucket, rule("arn:minio:sqs::1:nats", CREATED)) == "NotImplemented"
     for missing in ("arn:aws:sqs:::missing", "arn:aws:sns:::missing"):
         assert configure(s3, bucket, rule(missing, CREATED)) == "InvalidArgument"
     for never in ("arn:aws:sqs:::amq.own", "arn:aws:sns:::__consumer_offsets", "arn:aws:sns:::a/b"):

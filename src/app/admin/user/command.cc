@@ -18,6 +18,7 @@
 #include "core/users/rules.h"
 #include "core/users/users.h"
 #include "edge/shared/users/logins.h"
+#include "edge/shared/users/passes.h"
 #include "port/sync.h"
 #include "proto/http/request.h"
 #include "runtime/epoll/password.h"
@@ -500,6 +501,23 @@ Operation import_operation() {
         run_user_import);
 }
 
+AdminReply end_sessions(const AdminTarget& target, const Arguments&) {
+    const edge::Actor actor{target.user, target.address, "http"};
+    CO_TRY(co_await target.guard.passes()->end_all(target.access.shard(), actor));
+    co_return json::Object().add("ended", true);
+}
+
+Operation end_sessions_operation() {
+    return {.name = "end-sessions",
+            .help = "End all sessions of the console, and all temporary keys of S3",
+            .footer = "Example: asterias user end-sessions",
+            .changes = true,
+            .handler = end_sessions,
+            .print = [](const json::Value&, const Arguments&) {
+                std::puts("All sessions and temporary keys have ended.");
+            }};
+}
+
 Operation quota_operation() {
     return user_change(
         "quota", "Limit the bytes that Kafka clients produce and consume on each node",
@@ -562,7 +580,7 @@ AdminCommand user_command() {
                         {name_parameter("Name of the role"),
                          rules_parameter("Rules of the role for commands, keys and channels"),
                          {.name = "remove", .type = Type::Flag, .help = "Remove the role"}}),
-            quota_operation(), import_operation()}};
+            quota_operation(), end_sessions_operation(), import_operation()}};
 }
 
 }  // namespace asterias::app

@@ -9,6 +9,7 @@
 
 #include "app/server/limits.def"
 #include "app/server/users/keeper.h"
+#include "edge/shared/users/sealed.h"
 #include "proto/http/request.h"
 
 namespace asterias::app {
@@ -74,8 +75,10 @@ void AuditLines::flush() {
 }
 
 Guard::Guard(const config::Settings& settings, std::function<size_t()> acl_log_max,
-             Registry& registry, const Log& log)
-    : acl_log_max_(std::move(acl_log_max)),
+             const port::FileCipher& cipher, Registry& registry, const Log& log)
+    : cipher_(cipher),
+      passes_(settings, *this, cipher),
+      acl_log_max_(std::move(acl_log_max)),
       stored_users_(registry.gauge("asterias_users_stored",
                                    "Users that the cluster stores, as this node knows them.")),
       lines_(settings.audit_file, log.named("audit")),
@@ -84,6 +87,7 @@ Guard::Guard(const config::Settings& settings, std::function<size_t()> acl_log_m
 }
 
 void Guard::configure(const config::Settings& settings) {
+    passes_.configure(settings);
     const std::lock_guard lock(take_mutex_);
     configured_.clear();
     for (const auto& [name, hash] : settings.users) {
@@ -92,7 +96,74 @@ void Guard::configure(const config::Settings& settings) {
                              .passwords = {runtime::describe(hash)},
                              .roles = {{reads ? "reader" : "admin"}}};
     }
-    publish(directory_ ? directory_->table() : users::Table());
+    users::Table stored = directory_ ? directory_->table() : users::Table();
+    stored.users = sealed_;
+    // The master keys may have changed.
+    if (std::ranges::any_of(key_counts_, [](auto& one) { return !one.first.first.empty(); }))
+        sealed_ = opened_ = {};
+    publish(std::move(stored));
+}
+
+users::StoredUsers Guard::unsealed(const users::StoredUsers& stored) {
+    KeyCounts counts = sealed_.empty() ? KeyCounts() : key_counts_;
+    const auto count = [&counts](const users::User& sealed, const users::User& opened, int step) {
+        for (size_t i = 0; i < sealed.tokens.size(); ++i)
+            if (sealed.tokens[i].is_access_key())
+                counts[{std::string(edge::master_key_of(sealed.tokens[i].digest)),
+                        !opened.tokens[i].is_sealed()}] += step;
+    };
+    // Starting from a copy, the users without a sealed key share their memory with `stored`.
+    const bool starts_anew =
+        std::ranges::all_of(counts, [](auto& one) { return one.first.first.empty(); });
+    users::StoredUsers next = starts_anew ? stored : opened_;
+    stored.for_each_difference(
+        sealed_, [&](const std::string& name, const users::User* before, const users::User* now) {
+            if (before) count(*before, opened_.find(name)->second, -1);
+            if (!now) return void(next.erase(name));
+            users::User user = *now;
+            for (users::Token& token : user.tokens)
+                std::ignore = edge::unseal(&cipher_, token.id, token.digest);
+            count(*now, user, 1);
+            if (!starts_anew || user.tokens != now->tokens) next[name] = std::move(user);
+        });
+    std::erase_if(counts, [](const auto& one) { return one.second == 0; });
+    sealed_ = stored;
+    opened_ = next;
+    const std::lock_guard lock(directory_mutex_);
+    key_counts_ = std::move(counts);
+    return next;
+}
+
+bool Guard::needs_sealing() const {
+    const std::string agreed = passes_.agreed_master_key();
+    const std::lock_guard lock(directory_mutex_);
+    return !agreed.empty() && std::ranges::any_of(key_counts_, [&agreed](const auto& one) {
+        return one.first.second && one.first.first != agreed;
+    });
+}
+
+std::set<std::string> Guard::missing_master_keys() const {
+    const std::lock_guard lock(directory_mutex_);
+    std::set<std::string> ids;
+    for (const auto& [kind, count] : key_counts_)
+        if (!kind.second) ids.insert(kind.first);
+    return ids;
+}
+
+void Guard::seal_access_keys(users::StoredUsers& next, const users::StoredUsers& before) const {
+    const std::string agreed = passes_.agreed_master_key();
+    if (agreed.empty()) return;
+    const users::StoredUsers given = next, none;
+    given.for_each_difference(
+        needs_sealing() ? none : before,
+        [&](const std::string& name, const users::User*, const users::User* now) {
+            for (size_t i = 0; now && i < now->tokens.size(); ++i)
+                if (users::Token key = now->tokens[i]; key.is_access_key() &&
+                                                       edge::master_key_of(key.digest) != agreed &&
+                                                       edge::unseal(&cipher_, key.id, key.digest))
+                    next[name].tokens[i].digest =
+                        edge::sealed_secret(cipher_, agreed, key.id, key.digest);
+        });
 }
 
 void Guard::take(users::Table stored) {
@@ -103,6 +174,7 @@ void Guard::take(users::Table stored) {
 // Both change under one lock, so a login is never looked up in an older directory.
 void Guard::publish(users::Table stored) {
     stored_users_.set(std::ssize(stored.users));
+    stored.users = unsealed(stored.users);
     auto next = std::make_shared<edge::Directory>(std::move(stored), configured_, directory_.get());
     runtime::Users::Lists lists;
     const edge::DirectoryPtr earlier = directory_;  // so that it is not freed under the lock

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "app/config/settings.h"
+#include "app/server/users/passes.h"
 #include "base/log.h"
 #include "edge/shared/guard.h"
 #include "runtime/epoll/password.h"
@@ -43,10 +44,11 @@ class UserKeeper;
 class Guard final : public edge::Guard {
 public:
     // `acl_log_max` returns the present value of acllog-max-len.
-    Guard(const config::Settings& settings, std::function<size_t()> acl_log_max, Registry& registry,
-          const Log& log);
+    Guard(const config::Settings& settings, std::function<size_t()> acl_log_max,
+          const port::FileCipher& cipher, Registry& registry, const Log& log);
 
-    // Takes [users] and read-only-users. On shard 0, and so is configured().
+    // Takes [users], read-only-users, oidc-roles and the master keys.
+    // On shard 0, and so is configured().
     void configure(const config::Settings& settings);
     const users::UserMap& configured() const { return configured_; }
     // On any thread. It takes time for each user that has changed.
@@ -56,6 +58,14 @@ public:
     // Before the doors open. The keeper outlives them.
     void set_keeper(UserKeeper& keeper) { keeper_ = &keeper; }
 
+    // directory() has the secrets of access keys in the clear, unless their master key is missing.
+    // Seals those of `next` with the agreed master key. `before` is what take() got last.
+    void seal_access_keys(users::StoredUsers& next, const users::StoredUsers& before) const;
+    // Whether seal_access_keys() would change the stored users.
+    bool needs_sealing() const;
+    std::set<std::string> missing_master_keys() const;
+
+    NodePasses* passes() override { return &passes_; }
     bool required() const override { return !directory()->admits_guests(); }
     bool knows(const std::string& user) const override {
         return directory()->find(user) != nullptr;
@@ -84,18 +94,25 @@ public:
     void save_file(port::Shard& shard, Changed done) override;
 
 private:
-    // Requires: take_mutex_ is held.
+    // These two require that take_mutex_ is held.
     void publish(users::Table stored);
+    users::StoredUsers unsealed(const users::StoredUsers& stored);
 
+    // How many access keys there are, by their master key and by whether this node can read them.
+    using KeyCounts = std::map<std::pair<std::string, bool>, int64_t>;
+    const port::FileCipher& cipher_;
+    NodePasses passes_;
     runtime::Users passwords_{{}};
     const std::function<size_t()> acl_log_max_;
     Gauge& stored_users_;
     std::mutex take_mutex_;  // held while configured_, oldest_ or directory_ changes
     users::UserMap configured_;
-    edge::AccountPtr oldest_;  // the oldest user with an scrypt hash, or null
+    edge::AccountPtr oldest_;             // the oldest user with an scrypt hash, or null
+    users::StoredUsers sealed_, opened_;  // the last argument and result of unsealed()
     UserKeeper* keeper_ = nullptr;
     mutable std::mutex directory_mutex_;
     edge::DirectoryPtr directory_;
+    KeyCounts key_counts_;  // changes under both mutexes
     AuditLines lines_;
     std::mutex audit_mutex_;
     edge::Audit audit_;

@@ -61,10 +61,15 @@ UserKeeper::UserKeeper(Parts parts) : parts_(std::move(parts)) {
     parts_.node.calls().add(node::kUserPages, [this](const Bytes& question) {
         return node::answer_at_once(answer_for_pages(held_->pages, question));
     });
+    parts_.node.calls().add(node::kMasterKey, [this](const Bytes&) {
+        return node::answer_at_once(Bytes::copy(parts_.guard.passes()->first_master_key()));
+    });
+    parts_.guard.passes()->start(access(), parts_.review);
 }
 
 port::Task<> UserKeeper::close() {
     stops_ = true;
+    co_await parts_.guard.passes()->close();
     co_await scope_.close();
 }
 
@@ -92,6 +97,7 @@ port::Task<> UserKeeper::start() {
 
 // Without pages, the guard has the users when this function returns.
 void UserKeeper::on_catalogue() {
+    parts_.guard.passes()->on_catalogue();
     const Bytes section = access().catalogue()->section(Section::Users);
     if (stops_ || section == held_->section) return;
     auto next = users::with_pages({}, section, {});
@@ -286,6 +292,7 @@ port::Task<Result<size_t>> UserKeeper::change(edge::Actor actor, users::Change w
 port::Task<Result<size_t>> UserKeeper::store(const users::Change& change) {
     for (const users::Edit& one : change.edits)
         if (one.kind == users::Edit::Kind::AddAcl) CO_TRY(rights::check_acl(one.acl));
+    co_await parts_.guard.passes()->agree_on_master_key();
     const Instant deadline = access().now() + kStoreTime;
     co_await storing_.enter(home());
     const auto stored = co_await store_in_turn(change, deadline);
@@ -333,8 +340,9 @@ port::Task<Result<std::optional<UserKeeper::Stored>>> UserKeeper::try_to_store(
     Stored stored;
     bool adds_users = false;
     const auto write = [&]() -> Result<users::Written> {
-        const users::Table after =
+        users::Table after =
             TRY(checked_change(before->table, change, around, recorded.catalogue.level));
+        parts_.guard.seal_access_keys(after.users, before->table.users);
         const size_t had = before->table.users.size();
         stored.removed = had - std::min(had, after.users.size());
         adds_users = after.users.size() > had;

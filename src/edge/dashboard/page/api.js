@@ -1,16 +1,14 @@
-// Requests to the process that served this page. The password stays in memory.
-import { base64Of } from "./bytes.js";
-
-const ROOT = new URL("..", import.meta.url); // a proxy may serve the node under any path
+// Requests to the process that served this page.
+export const ROOT = new URL("..", import.meta.url); // a proxy may serve the node under any path
 
 export let authorization = "";
 
 // The stream of `asterias dev` needs no user, but its nodes may.
 export let refusal = "";
 
-export function useCredentials(user, password) {
+export function useAuthorization(header) {
   refusal = "";
-  authorization = `Basic ${base64Of(`${user}:${password}`)}`;
+  authorization = header;
 }
 
 // Throws an Error with the words of the server and its `status`. It has a `code` only if the node

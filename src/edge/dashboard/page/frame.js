@@ -120,7 +120,7 @@ function connectionBadge() {
   return badge("good", `Live · ${live.sample.node ? `node ${live.sample.node}` : "dev"}`);
 }
 
-// `signOut` is null unless the user has signed in with the form.
+// `signOut` is null unless the user has signed in on this page.
 export function frame(current, { isLocked, signOut }) {
   const menu = h(
     "button.bare.menu",

@@ -1,54 +1,19 @@
 // Chooses what is drawn: a page, the form for signing in, or the state of the connection.
-import { refusal, useCredentials } from "./api.js";
+import { authorization, refusal } from "./api.js";
 import { dataPage, forgetData } from "./data.js";
 import { h, patch, redraw } from "./dom.js";
 import { sentence, time } from "./format.js";
 import { findPage, frame } from "./frame.js";
+import { resumeSession, signInPage, signOut } from "./login.js";
 import { linkTo } from "./nodes.js";
-import { attempt, field, heading, input, notice } from "./parts.js";
+import { heading, notice } from "./parts.js";
 import { link, pageName } from "./route.js";
 import { learnUser, may, me } from "./session.js";
 import { allowWatching, follow, live } from "./stream.js";
 
 const main = document.querySelector("main");
 
-let user = null; // as typed into the form
 let drawn = null; // the function that drew what is in view
-
-function signInPage() {
-  const onsubmit = attempt((event) => {
-    const form = new FormData(event.target);
-    user = form.get("user").trim();
-    useCredentials(user, form.get("password"));
-    live.trouble = "";
-    redraw();
-    follow();
-  });
-  return h(
-    "form.card.sign-in",
-    { onsubmit },
-    heading("Sign in", "Use the same user and password as on the Redis port."),
-    field("User", input("user", { value: "default", required: true, autocomplete: "username" })),
-    field(
-      "Password",
-      input("password", { type: "password", required: true, autocomplete: "current-password" }),
-    ),
-    h(
-      "div",
-      { role: "alert" },
-      user !== null &&
-        !!(live.trouble || refusal === "WRONGPASS") &&
-        notice("critical", "The user or the password is wrong."),
-    ),
-    !isSecureContext &&
-      notice(
-        "warning",
-        "This connection is not encrypted",
-        "Use https:// if the node has a certificate.",
-      ),
-    h("button.primary", "Sign in"),
-  );
-}
 
 const waitingPage = () => heading("Connecting…", "The first sample takes a moment.");
 const deadEnd = (title, text) => [heading(title, text), h("p", link("#", "Go to the first page"))];
@@ -72,7 +37,7 @@ function lostNotice() {
 }
 
 // Without a login nothing waits for a node, because `asterias dev` may have none that answers.
-const knowsRights = () => user === null || me.isKnown;
+const knowsRights = () => authorization === "" || me.isKnown;
 
 function choose(page, isLocked) {
   if (isLocked) return signInPage;
@@ -94,11 +59,13 @@ function draw() {
   }
   const title = isLocked ? "Sign in" : page?.title;
   document.title = title ? `${title} · Asterias` : "Asterias";
-  const signOut = user === null ? null : () => location.reload();
-  patch(document.getElementById("frame"), frame(page, { isLocked, signOut }));
+  const account = { isLocked, signOut: authorization ? signOut : null };
+  patch(document.getElementById("frame"), frame(page, account));
   const isLost = live.connection === "lost" && knowsRights();
   patch(main, [h("div", { role: "alert" }, isLost && lostNotice()), content()]);
 }
+
+await resumeSession();
 
 let request;
 addEventListener("redraw", () => {

@@ -1,5 +1,6 @@
-// SASL with the mechanisms PLAIN (RFC 4616) and SCRAM (RFC 5802). With PLAIN, a token serves as a
-// password. A client may log in again on the same connection, as the same user (KIP-368).
+// SASL with the mechanisms PLAIN (RFC 4616), SCRAM (RFC 5802) and OAUTHBEARER (RFC 7628).
+// With PLAIN, a token serves as a password.
+// A client may log in again on the same connection, as the same user (KIP-368).
 #include <algorithm>
 
 #include "base/ascii.h"
@@ -8,6 +9,8 @@
 #include "edge/kafka/limits.def"
 #include "edge/kafka/rights/quotas.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/users/passes.h"
+#include "proto/kafka/bearer.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -16,7 +19,12 @@ using Verdict = edge::Guard::Verdict;
 // The server's token, or why the login is refused.
 using SaslStep = std::expected<std::string, std::string>;
 
-constexpr std::string_view kMechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
+std::vector<std::string_view> mechanisms_of(edge::Guard* guard) {
+    std::vector<std::string_view> all{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
+    if (guard && guard->passes() && !guard->passes()->issuer().empty())
+        all.emplace_back("OAUTHBEARER");
+    return all;
+}
 
 std::unexpected<std::string> login_failure(std::string_view why) {
     return std::unexpected("Authentication failed: " + std::string(why));
@@ -77,6 +85,27 @@ port::Task<SaslStep> log_in_with_plain(Exchange& exchange, std::string token) {
     co_return co_await conclude_login(exchange, std::move(user), "");
 }
 
+// The exchange outlives the task.
+port::Task<SaslStep> log_in_with_bearer(Exchange& exchange, std::string message) {
+    KafkaParts& parts = exchange.parts;
+    const Line& line = *exchange.line;
+    const auto login = kafka::read_bearer_login(message);
+    if (!login) co_return login_failure("the message is not one of the mechanism OAUTHBEARER");
+    edge::Passes& passes = *parts.gateway.options.guard->passes();
+    auto user = co_await passes.user_of_token(parts.gateway.shard, login->token);
+    if (!user) {
+        exchange.has_response = user.error().code != Errc::Unavailable;  // or the client retries
+        parts.logins.record_wrong_password(line.peer, "");
+        co_return login_failure(user.error().context);
+    }
+    if (!login->acts_as.empty() && "oidc:" + login->acts_as != user->name)
+        co_return login_failure("a user cannot act as another one");
+    parts.logins.record(
+        {edge::AuditEvent::Kind::Login, parts.logins.actor(*user, line.peer), "login", "oidc"});
+    passes.review_at(user->pass->expires);
+    co_return co_await conclude_login(exchange, std::move(*user), "");
+}
+
 unsigned scram_bits_of(const Line& line) { return line.mechanism.ends_with("256") ? 256 : 512; }
 
 // The server has to prove that it knows the password, so SCRAM cannot accept just any password.
@@ -124,6 +153,8 @@ port::Task<SaslStep> finish_scram(Exchange& exchange, std::string token) {
 // Returns the time until the user's token expires, or 0. Clients log in again before it ends.
 int64_t session_ms_of(const edge::User& user, WallTime now) {
     constexpr int64_t kLongestMs = int64_t{365} * 86'400'000;  // Java converts it to nanoseconds
+    if (user.pass)
+        return std::clamp<int64_t>(user.pass->expires * 1000 - now.millis(), 1, kLongestMs);
     if (user.token.empty() || !user.account) return 0;
     const std::vector<users::Token>& tokens = user.account->user.tokens;
     const auto token = std::ranges::find(tokens, user.token, &users::Token::id);
@@ -145,21 +176,24 @@ port::Task<kafka::sasl_handshake::Response> serve_sasl_handshake(
     const bool is_first = !line.user && line.login == Line::Login::Due;
     const bool is_renewal = line.login == Line::Login::Done && exchange.version > 0 &&
                             request.mechanism == line.mechanism;
+    const auto mechanisms = mechanisms_of(exchange.parts.gateway.options.guard);
     Code code = Code::None;
     if (!is_first && !is_renewal) {
         code = Code::IllegalSaslState;
         exchange.closes =
             "SASL must come before all requests but ApiVersions, and may be repeated only with the "
             "same mechanism";
-    } else if (std::ranges::count(kMechanisms, request.mechanism) == 0) {
+    } else if (std::ranges::count(mechanisms, request.mechanism) == 0) {
         code = Code::UnsupportedSaslMechanism;
-        exchange.closes = "it has chosen a mechanism of SASL other than PLAIN and SCRAM";
+        exchange.closes =
+            "it has chosen a mechanism of SASL other than PLAIN and SCRAM, or "
+            "OAUTHBEARER without the setting oidc-issuer";
     } else {
         line.login = exchange.version == 0 ? Line::Login::ChosenBare : Line::Login::Chosen;
         line.mechanism = std::move(request.mechanism);
     }
     kafka::sasl_handshake::Response response{code};
-    for (const std::string_view mechanism : kMechanisms)
+    for (const std::string_view mechanism : mechanisms)
         response.mechanisms.emplace_back(mechanism);
     co_return response;
 }
@@ -177,6 +211,8 @@ port::Task<kafka::sasl_authenticate::Response> serve_sasl_authenticate(
         step = login_failure("the token has more than 16384 bytes (kafka-login-bytes-max)");
     else if (line.mechanism == "PLAIN")
         step = co_await log_in_with_plain(exchange, std::move(token));
+    else if (line.mechanism == "OAUTHBEARER")
+        step = co_await log_in_with_bearer(exchange, std::move(token));
     else if (line.scram)
         step = co_await finish_scram(exchange, std::move(token));
     else

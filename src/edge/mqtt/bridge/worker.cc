@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "edge/mqtt/bridge/crossing.h"
+#include "edge/shared/users/sealed.h"
 
 namespace asterias::edge_mqtt {
 
@@ -80,10 +81,15 @@ private:
         has_left_ = is_leaving_ && turn_ == brokers.size();
         if (has_left_) return;
         began_ = gateway_.now();
-        if (stored_.lacks_secrets) {
+        const port::FileCipher* cipher = gateway_.options.cipher;
+        auto opened = edge::unseal(cipher, edge::kOfBridge, stored_.bridge.files.key);
+        if (opened && stored_.bridge.password)
+            opened = edge::unseal(cipher, edge::kOfBridge, *stored_.bridge.password);
+        if (stored_.lacks_secrets || !opened) {
             has_left_ = is_leaving_;
-            stored_.state.trouble =
-                "the restored backup lacked its password or key; run asterias mqtt bridge add";
+            stored_.state.trouble = !opened ? opened.error().context
+                                            : "the restored backup lacked its password or key; "
+                                              "run asterias mqtt bridge add";
             if (!is_leaving_) on_change();
             return;
         }

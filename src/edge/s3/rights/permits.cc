@@ -190,7 +190,10 @@ Checked<> S3Call::enforce(Verdict found, const policy::Question& question) {
                                          name + ". That needs all rights on " +
                                          std::string(question.bucket) + "/*"
                                    : command + " for " + name;
-    return s3::fault(403, "AccessDenied", "the user " + user_name() + " has no right to " + needed);
+    return s3::fault(
+        403, "AccessDenied",
+        "the user " + user_name() + " has no right to " + needed +
+            (access_.session_policy ? ", or the policy of its temporary key lacks it" : ""));
 }
 
 Checked<> S3Call::permit_target(const file::EventTarget& target) {

@@ -214,11 +214,23 @@ std::optional<User> Directory::by_token(std::string_view id, std::string_view di
     return user;
 }
 
+std::optional<User> Directory::by_provider(const std::string& name,
+                                           const std::vector<users::Binding>& roles) const {
+    const AccountPtr stored = find(name);
+    if (stored ? !stored->user.enabled : roles.empty() && !indexes_.contains(name))
+        return std::nullopt;
+    users::User user = stored ? stored->user : users::User{.enabled = true};
+    user.roles.insert(user.roles.end(), roles.begin(), roles.end());
+    const AccountPtr account = compile(name, std::move(user), table_, indexes_, stored);
+    return User{.name = name, .account = account, .acls = account->acls};
+}
+
 std::optional<std::string> Directory::secret_of(std::string_view id, int64_t second) const {
     const auto found = tokens_.find(id);
     const users::Token* key =
         found == tokens_.end() ? nullptr : token_of(*found->second, id, second);
-    if (!key || !key->is_access_key() || !found->second->user.enabled) return std::nullopt;
+    if (!key || !key->is_access_key() || key->is_sealed() || !found->second->user.enabled)
+        return std::nullopt;
     return key->digest;
 }
 

@@ -121,6 +121,8 @@ struct Account {
 };
 using AccountPtr = std::shared_ptr<const Account>;
 
+struct Pass;
+
 // The user as which a client acts.
 struct User {
     std::string name;         // empty for a request over HTTP that names no user
@@ -131,6 +133,7 @@ struct User {
     bool is_guest = false;  // it has needed no password
     // Kafka's ACLs, or null if none applies. They also hold for a user without an account.
     std::shared_ptr<const rights::Acls> acls{};
+    std::shared_ptr<const Pass> pass{};  // null unless its login is one of passes.h
 
     std::string_view shown_name() const { return name.empty() ? users::kDefault : name; }
     // Null if it needs no check of rules.
@@ -199,6 +202,10 @@ public:
     std::optional<User> by_subject(std::string_view subject) const;
     std::optional<User> by_token(std::string_view id, std::string_view digest,
                                  int64_t second) const;
+    // A user of the identity provider has these roles, and all that a stored user of its name has.
+    // It exists if it has a role, or if a stored user or an ACL has its name.
+    std::optional<User> by_provider(const std::string& name,
+                                    const std::vector<users::Binding>& roles) const;
     // The secret of an access key, which by_token() takes as the digest.
     std::optional<std::string> secret_of(std::string_view id, int64_t second) const;
     // The same client with its present rights, or nothing if its login has ended. `is_author`: it

@@ -1,5 +1,7 @@
 #include "edge/shared/users/logins.h"
 
+#include "edge/shared/users/passes.h"
+
 namespace asterias::edge {
 
 using Kind = AuditEvent::Kind;
@@ -86,6 +88,11 @@ bool Logins::take_seat(Seat& seat, const User& user, const port::PeerIdentity& p
 }
 
 std::optional<User> Logins::renewed(const User& user, bool is_author) const {
+    if (user.pass && !guard_->passes()->holds(*user.pass, second())) return std::nullopt;
+    if (user.pass && user.pass->is_of_provider) {
+        auto present = guard_->passes()->user_of(user.pass);
+        return present ? std::optional(std::move(*present)) : std::nullopt;
+    }
     const DirectoryPtr known = directory();
     return known ? known->renewed(user, second(), is_author) : user;
 }

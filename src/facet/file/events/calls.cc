@@ -91,9 +91,22 @@ json::Object origin_of_event(const Event& event) {
         .add("responseElements", json::Object().add("x-amz-request-id", "").add("x-amz-id-2", ""));
 }
 
+constexpr std::string_view kWebhookStart = "webhook:";
+
 }  // namespace
 
+EventTarget webhook_target(std::string_view name) {
+    return {true, std::string(kWebhookStart).append(name)};
+}
+
+std::string webhook_of(const EventTarget& target) {
+    std::string_view name = target.name;
+    return std::string(target.is_topic && take_prefix(name, kWebhookStart) ? name : "");
+}
+
 std::string EventTarget::shown() const {
+    if (const std::string webhook = webhook_of(*this); !webhook.empty())
+        return "the webhook '" + without_controls(webhook) + "'";
     return (is_topic ? "the topic '" : "the queue '") + without_controls(name) + "'";
 }
 

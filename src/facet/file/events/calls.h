@@ -44,5 +44,9 @@ std::string json_of(const Event& event);
 std::string outbox_of(const EventTarget& target);
 // Returns nullopt for the outbox of arrivals, which has the name of its queue.
 std::optional<EventTarget> target_in(std::string_view outbox);
+// A webhook is stored as a topic with a name that no topic can have.
+EventTarget webhook_target(std::string_view name);
+// Returns an empty name if the target is no webhook.
+std::string webhook_of(const EventTarget& target);
 
 }  // namespace asterias::file

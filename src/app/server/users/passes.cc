@@ -1,0 +1,321 @@
+#include "app/server/users/passes.h"
+
+#include "app/server/users/guard.h"
+#include "base/ascii.h"
+#include "base/text.h"
+#include "core/site/phase.h"
+#include "core/users/roles.h"
+#include "core/users/rules.h"
+#include "edge/shared/users/sealed.h"
+#include "service/cluster/calls.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr std::string_view kOfPassKey = "pass key";
+constexpr Duration kKeysLifetime = seconds(300), kProviderRetry = seconds(5);
+constexpr size_t kPassBlockBytes = 128;  // hides the length of a password
+
+std::string_view context_of(edge::Passes::Use use) {
+    return use == edge::Passes::Use::S3 ? "s3" : "console";
+}
+
+}  // namespace
+
+NodePasses::NodePasses(const config::Settings& settings, Guard& guard,
+                       const port::FileCipher& cipher)
+    : guard_(guard),
+      cipher_(cipher),
+      session_time_(settings.session_time),
+      provider_(settings.oidc),
+      provider_proof_(
+          runtime::sha256_digits(settings.oidc.issuer + " " + settings.oidc.client_secret)) {}
+
+void NodePasses::start(node::ClusterAccess& access, std::function<void()> review) {
+    access_ = &access;
+    review_ = std::move(review);
+    scope_.emplace(access.shard());
+    publish(*state());
+    if (!issuer().empty()) scope_->spawn("passes.provider", follow_provider());
+}
+
+port::Task<> NodePasses::close() {
+    scope_->request_stop();
+    co_await scope_->close();
+}
+
+void NodePasses::configure(const config::Settings& settings) {
+    publish({.mappings = oidc::read_mappings(settings.oidc.roles).value()});
+}
+
+void NodePasses::on_catalogue() {
+    if (access_->catalogue()->section(catalogue::Section::PassKey).view() != state()->stored)
+        publish(*state());
+}
+
+std::shared_ptr<const NodePasses::State> NodePasses::state() const {
+    const std::lock_guard lock(mutex_);
+    return state_;
+}
+
+void NodePasses::publish(State next) {
+    if (access_)
+        next.key = next.stored = access_->catalogue()->section(catalogue::Section::PassKey).str();
+    if (!edge::unseal(&cipher_, kOfPassKey, next.key) || next.key.size() != cipher_.kKeyBytes)
+        next.key.clear();
+    next.key_id = next.key.empty() ? "" : cipher_.derive(next.key, "id").substr(0, 8);
+    const bool is_in_use = !next.stored.empty() || !issuer().empty() || !first_master_key().empty();
+    {
+        const std::lock_guard lock(mutex_);
+        state_ = std::make_shared<State>(std::move(next));
+    }
+    if (!access_ || !is_in_use || is_stopping()) return;
+    review_();
+    if (!std::exchange(is_watching_, true)) scope_->spawn("passes.watch", watch());
+}
+
+// --- keys ----------------------------------------------------------------------------------------
+
+std::string NodePasses::first_master_key() const {
+    const port::MasterKeys keys = cipher_.master_keys();
+    return keys.empty() ? "" : keys.front().id;
+}
+
+std::string NodePasses::agreed_master_key() const {
+    const auto now = state();
+    return std::string(now->key.empty() ? "" : edge::master_key_of(now->stored));
+}
+
+std::string NodePasses::for_storage(std::string_view context, const std::string& secret) const {
+    return edge::sealed_secret(cipher_, agreed_master_key(), context, secret);
+}
+
+port::Task<> NodePasses::agree_on_master_key() {
+    const std::string first = first_master_key();
+    const node::CataloguePtr known = access_->catalogue();
+    if (first.empty() || first == agreed_master_key() || known->level < kv::Level::Histories)
+        co_return dissent_.clear();
+    const auto answers = co_await access_->call_reachable(node::kMasterKey, Bytes(), seconds(1));
+    dissent_.clear();
+    for (const auto& [node, id] : answers)
+        if (id.view() != first) dissent_ = to_string(node);
+    if (dissent_.empty() && answers.size() >= known->nodes.size() && first == first_master_key())
+        std::ignore = co_await store_key(KeyChange::Reseal);
+}
+
+port::Task<Result<>> NodePasses::store_key(KeyChange change) {
+    const std::string first = first_master_key();
+    const auto edit = [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+        if (now.level < kv::Level::Histories)
+            return fail(Errc::Conflict,
+                        "this cluster was upgraded. Run asterias upgrade finalize first");
+        std::string key = now.section(catalogue::Section::PassKey).str();
+        const std::string master(edge::master_key_of(key));
+        const bool reseals = change == KeyChange::Reseal;
+        if (reseals ? master == first : change == KeyChange::Create && !key.empty()) return now;
+        if (!reseals || key.empty() || !edge::unseal(&cipher_, kOfPassKey, key))
+            key = cipher_.random_key();
+        key = edge::sealed_secret(cipher_, reseals ? first : master, kOfPassKey, key);
+        return with_section(now, catalogue::Section::PassKey, Bytes::copy(key));
+    };
+    const auto stored = co_await access_->change_catalogue(edit, seconds(3));
+    if (!stored) co_return fail(Errc::Unavailable, stored.error().context);
+    // The next request of the client may go to any node.
+    const Bytes generation = wire::Writer(8).u64(stored->generation).take();
+    std::ignore = co_await access_->call_reachable(node::kUsers, generation, seconds(1));
+    on_catalogue();
+    co_return Result<>();
+}
+
+// `from` outlives the task.
+port::Task<Result<>> NodePasses::order(port::Shard& from, KeyChange change) {
+    port::OneShot<Result<>> done(from);
+    // The doors wait for their requests before close() is called.
+    from.submit(ShardId(0), [this, asker = from.id(), change, &done] {
+        scope_->spawn("passes.key", obey(asker, change, done));
+    });
+    co_return co_await done;
+}
+
+// `done` belongs to the shard `asker`, where a task waits for it.
+port::Task<> NodePasses::obey(ShardId asker, KeyChange change, port::OneShot<Result<>>& done) {
+    co_await agree_on_master_key();
+    const Result<> stored = co_await store_key(change);
+    access_->shard().submit(asker, [&done, stored] { done.set(stored); });
+}
+
+port::Task<Result<>> NodePasses::end_all(port::Shard& shard, edge::Actor actor) {
+    CO_TRY(co_await order(shard, KeyChange::Replace));
+    guard_.with_audit([&](edge::Audit& audit) {
+        audit.add({edge::AuditEvent::Kind::Change, actor, "end all sessions", "done"},
+                  shard.clock().wall());
+    });
+    co_return Result<>();
+}
+
+// --- passes --------------------------------------------------------------------------------------
+
+port::Task<Result<std::string>> NodePasses::seal(port::Shard& shard, Use use, edge::Pass pass) {
+    if (state()->stored.empty()) CO_TRY(co_await order(shard, KeyChange::Create));
+    const auto now = state();
+    if (now->key.empty())
+        co_return fail(Errc::Unavailable,
+                       "this node cannot read the key of sessions; run asterias why");
+    pass.sealed_by = now->key_id;
+    std::string plain = wire::Writer().bytes(members::encode(pass).view()).take().str();
+    plain.resize((plain.size() / kPassBlockBytes + 1) * kPassBlockBytes);
+    BytesBuilder box;
+    cipher_.seal(now->key, context_of(use), plain, box);
+    co_return std::string(edge::kSessionStart) + oidc::to_base64url(box.take().view());
+}
+
+Result<edge::PassPtr> NodePasses::open(Use use, std::string_view text, int64_t second) const {
+    const auto now = state();
+    const auto box =
+        take_prefix(text, edge::kSessionStart) ? json::from_base64(text) : std::nullopt;
+    BytesBuilder plain;
+    if (box && !now->key.empty() && cipher_.open(now->key, context_of(use), *box, plain)) {
+        const Bytes padded = plain.take();
+        if (auto pass = members::decode<edge::Pass>(wire::Reader(padded).bytes())) {
+            if (pass->expires <= second) return fail(Errc::Timeout, "the session has expired");
+            return std::make_shared<const edge::Pass>(std::move(*pass));
+        }
+    }
+    return fail(Errc::InvalidArgument, "the session was ended, or is not one of this cluster");
+}
+
+bool NodePasses::holds(const edge::Pass& pass, int64_t second) const {
+    // As in S3, a transfer that has begun outlasts its temporary key.
+    return (second < pass.expires || !pass.key_id.empty()) &&
+           (pass.sealed_by.empty() || pass.sealed_by == state()->key_id);
+}
+
+void NodePasses::review_at(int64_t second) {
+    const std::lock_guard lock(mutex_);
+    expiries_.insert(second);
+}
+
+bool NodePasses::has_expiry_until(int64_t second) {
+    const std::lock_guard lock(mutex_);
+    const size_t before = expiries_.size();
+    expiries_.erase(expiries_.begin(), expiries_.upper_bound(second));
+    return expiries_.size() < before;
+}
+
+port::Task<> NodePasses::watch() {
+    while (!is_stopping()) {
+        if (has_expiry_until(access_->wall().millis() / 1000)) review_();
+        co_await agree_on_master_key();
+        if (guard_.needs_sealing() && site::expect_primary(*access_->catalogue()) &&
+            co_await access_->leads_system()) {
+            port::OneShot<Result<size_t>> sealed(access_->shard());
+            guard_.change(access_->shard(), {}, {}, [&sealed](auto result) { sealed.set(result); });
+            std::ignore = co_await sealed;
+        }
+        co_await access_->pause(seconds(1));
+    }
+}
+
+// --- the provider --------------------------------------------------------------------------------
+
+port::Task<> NodePasses::follow_provider() {
+    for (Instant due{}; !is_stopping(); co_await access_->pause(kProviderRetry)) {
+        if (access_->now() < due && provider_.trouble().empty()) continue;
+        std::ignore = co_await provider_.refresh(access_->shard());
+        due = access_->now() + kKeysLifetime;
+    }
+}
+
+Result<edge::User> NodePasses::admit(const IdentityProvider::Person& person) const {
+    edge::Pass pass{.user = "oidc:" + person.name,
+                    .expires = person.expires,
+                    .is_of_provider = true,
+                    .proof = provider_proof_};
+    if (!users::check_user_name(pass.user) || without_controls(pass.user) != pass.user)
+        return fail(Errc::InvalidArgument,
+                    "the name in the token has blanks or control characters, or is too long "
+                    "(user-name-bytes-max). Choose another oidc-user-claim");
+    const auto now = state();
+    for (const std::string& group : person.groups)
+        if (std::ranges::count(now->mappings, group, &oidc::Mapping::group) > 0)
+            pass.groups.push_back(group);
+    return user_of(std::make_shared<const edge::Pass>(std::move(pass)));
+}
+
+Result<edge::User> NodePasses::user_of(const edge::PassPtr& pass) const {
+    if (issuer().empty() || pass->proof != provider_proof_)
+        return fail(
+            Errc::InvalidArgument,
+            "the session began with another oidc-issuer or oidc-client-secret than this node has");
+    const auto now = state();
+    std::vector<users::Binding> roles;
+    for (const auto& [group, role, scope] : now->mappings)
+        if (group == users::kEvery || std::ranges::count(pass->groups, group) > 0)
+            roles.push_back(
+                {role, scope.empty() ? std::vector<std::string>() : std::vector{scope}});
+    auto user = guard_.directory()->by_provider(pass->user, roles);
+    if (!user)
+        return fail(Errc::InvalidArgument,
+                    "the user " + pass->user +
+                        (guard_.knows(pass->user)
+                             ? " is turned off"
+                             : " is in no group to which the setting oidc-roles gives a role"));
+    user->pass = pass;
+    return std::move(*user);
+}
+
+port::Task<Result<edge::User>> NodePasses::user_of_token(port::Shard& shard, std::string token) {
+    if (issuer().empty())
+        co_return fail(Errc::InvalidArgument,
+                       "this node has no identity provider; set oidc-issuer");
+    const auto person = CO_TRY(co_await provider_.person_of(shard, std::move(token)));
+    co_return admit(person);
+}
+
+port::Task<Result<edge::User>> NodePasses::finish(port::Shard& shard, SignOn flow) {
+    const auto person = CO_TRY(co_await provider_.finish(shard, std::move(flow)));
+    co_return admit(person);
+}
+
+std::vector<admin::Finding> NodePasses::findings() const {
+    using enum admin::FindingCode;
+    std::vector<admin::Finding> all;
+    if (!access_) return all;
+    const auto add = [&](admin::FindingCode code, const std::string& what, const char* next) {
+        all.push_back(admin::Finding(code, access_->self(), {}, {},
+                                     "on node " + to_string(access_->self()) + ", " + what, next));
+    };
+    if (const std::string trouble = provider_.trouble(); !trouble.empty())
+        add(OidcUnusable, trouble,
+            "Passwords and sessions still work. Check the provider, oidc-issuer and oidc-ca.");
+    if (!issuer().empty() && !guard_.required())
+        add(OidcUnusable, "oidc-issuer is set, but clients need no login",
+            "Add a local administrator with asterias user add NAME --role admin, and then run "
+            "asterias user set default --no-login.");
+    const auto now = state();
+    for (const oidc::Mapping& mapping : now->mappings)
+        if (!users::find_role(guard_.directory()->table(), mapping.role))
+            add(OidcUnusable, "oidc-roles names the unknown role " + mapping.role,
+                "Correct the setting, or create the role with asterias user role.");
+    std::set<std::string> missing = guard_.missing_master_keys();
+    if (now->key.empty() && !now->stored.empty()) missing.emplace(edge::master_key_of(now->stored));
+    if (!missing.empty())
+        add(SecretsUnreadable,
+            "access keys or sessions fail without the master key " +
+                without_controls(join_text(missing, ", ")),
+            "Add that key to master-key-file, and reload the node. If the key is lost, replace the "
+            "access keys, and run asterias user end-sessions.");
+    if (!dissent_.empty())
+        add(SecretsUnsealed,
+            "the first master key is not that of node " + dissent_ + ", so it encrypts no secrets",
+            "Give all nodes the same master-key-file, and reload them.");
+    else if (const std::string first = first_master_key();
+             !first.empty() && access_->catalogue()->level >= kv::Level::Histories &&
+             (first != agreed_master_key() ||
+              (guard_.needs_sealing() && site::expect_primary(*access_->catalogue()))))
+        add(SecretsUnsealed, "the first master key does not encrypt the stored secrets yet",
+            "That takes a few seconds once all nodes are up. Keep the earlier keys until then.");
+    return all;
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,67 @@
+// edge/shared/users/passes.h: logins that expire and that the cluster does not store: the tokens of
+// an identity provider, sessions of the console, and temporary keys of S3
+// (docs/internals/adr/0110-single-sign-on.md).
+// Threading: any shard. A task runs on the shard that it is given.
+#pragma once
+
+#include "edge/shared/guard.h"
+#include "port/task.h"
+#include "wire/members.h"
+
+namespace asterias::edge {
+
+inline constexpr std::string_view kSessionStart = "asts_";
+
+struct Pass {
+    std::string user{};
+    int64_t expires = 0;  // seconds since 1970
+    bool is_of_provider = false;
+    std::vector<std::string> groups{};  // of the provider, if oidc-roles names them
+    // These two repeat the login that has earned the pass, and are checked at each use. The proof
+    // is a password, or the digest of an access key's secret or of the provider's settings.
+    std::string parent_key{}, proof{};
+    std::string key_id{}, secret{}, policy{};  // of a temporary key
+    std::string sealed_by{};                   // names the pass key; empty for a provider's token
+    WIRE_FIELDS(user, expires, is_of_provider, groups, parent_key, proof, key_id, secret, policy,
+                sealed_by)
+};
+using PassPtr = std::shared_ptr<const Pass>;
+
+// The errors of all methods: Timeout (the token or pass has expired), InvalidArgument (it is
+// refused for another reason), Unavailable (it may work later).
+class Passes {
+public:
+    enum class Use : uint8_t { Console, S3 };
+
+    virtual port::Task<Result<std::string>> seal(port::Shard& shard, Use use, Pass pass) = 0;
+    virtual Result<PassPtr> open(Use use, std::string_view text, int64_t second) const = 0;
+    // Returns false if the pass has expired, or if end_all() came after it.
+    virtual bool holds(const Pass& pass, int64_t second) const = 0;
+    virtual port::Task<Result<>> end_all(port::Shard& shard, Actor actor) = 0;
+    // Makes the node review its clients at this second.
+    virtual void review_at(int64_t second) = 0;
+    virtual Duration session_time() const = 0;
+
+    // Empty if the node has no identity provider.
+    virtual std::string_view issuer() const = 0;
+    virtual bool offers_sign_on() const = 0;
+    virtual port::Task<Result<User>> user_of_token(port::Shard& shard, std::string token) = 0;
+    // Requires: the pass is of the provider.
+    virtual Result<User> user_of(const PassPtr& pass) const = 0;
+
+    // The authorization code flow with PKCE (RFC 7636). The browser keeps this between its steps.
+    struct SignOn {
+        std::string redirect_uri, verifier, state{}, code{};
+    };
+    // Returns the URL to which the browser goes.
+    virtual port::Task<Result<std::string>> begin(port::Shard& shard, SignOn flow) = 0;
+    virtual port::Task<Result<User>> finish(port::Shard& shard, SignOn flow) = 0;
+
+    // Returns the secret as it is to be stored: sealed.h, if all nodes have agreed on a master key.
+    virtual std::string for_storage(std::string_view context, const std::string& secret) const = 0;
+
+protected:
+    ~Passes() = default;
+};
+
+}  // namespace asterias::edge

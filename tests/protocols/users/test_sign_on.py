@@ -1,0 +1,317 @@
+"""The tokens of an identity provider open the console, Kafka and S3. Sessions and temporary keys
+work on every node, and end when they should."""
+import json
+import pathlib
+import signal
+import time
+import urllib.parse
+
+import confluent_kafka
+import pytest
+import urllib3
+from _clock import WallClock
+from _cluster import Cluster, run
+from _http import Http
+from _kafka import Wire, servers
+from _provider import CLIENT, CLIENT_SECRET, Provider, new_key
+from _s3 import client, code_of, content, make_bucket, send
+from _tap import PATIENCE, poll
+from _tls import certificates
+from _users import add_user, close, http_as, operate, order
+from kafka.protocol import admin
+
+pytestmark = pytest.mark.together
+
+ROLES = 'oidc-roles = "ops=admin, shop%2C staff=writer~shop*"'
+STAFF = {"sub": "bob", "groups": "shop, staff"}
+ROLE = {"RoleArn": "arn:minio:iam:::role/any", "RoleSessionName": "test"}
+BACK = {"redirect_uri": "https://console.test/"}
+
+
+@pytest.fixture(scope="module")
+def provider(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("provider")
+    certificates(folder)
+    with Provider(folder) as server:
+        server.options = [f"--oidc-issuer={server.url}", f"--oidc-ca={folder}/ca.crt"]
+        server.options += [f"--oidc-client-id={CLIENT}", f"--oidc-client-secret={CLIENT_SECRET}"]
+        server.options += ["--oidc-audiences=programs"]
+        yield server
+
+
+def prepared(provider, nodes):
+    cluster = Cluster(nodes=nodes, shards=2, options=provider.options, s3=True, kafka=True)
+    cluster.settings = pathlib.Path(cluster.directory, "node.toml")
+    cluster.settings.write_text(ROLES)
+    for node in cluster.nodes:
+        node.options = [*node.options, f"--config={cluster.settings}"]
+    return cluster
+
+
+@pytest.fixture(scope="module")
+def cluster(start_shared, provider):
+    cluster = start_shared(prepared(provider, 3))
+    assert "clients need no login" in operate(cluster.nodes[0], "why").stdout
+    for name in "shop", "vault":
+        make_bucket(client(cluster.nodes[0]), name)
+    close(cluster)
+    return cluster
+
+
+def bearer(node, token):
+    return Http(node, authorization=f"Bearer {token}")
+
+
+def whoami(node, token):
+    return bearer(node, token).ask("GET", "/v1/whoami")
+
+
+def step(node, **body):
+    return Http(node).ask("POST", "/v1/login/oidc", json.dumps(BACK | body))
+
+
+def sign_on(cluster, provider, **claims):
+    begun = step(cluster.nodes[0]).ok()
+    code = provider.authorize(begun["url"], **claims)
+    return step(cluster.nodes[-1], code=code, verifier=begun["verifier"])
+
+
+def session_of(node, name):
+    return http_as(node, name).ask("POST", "/v1/login").ok()["session"]
+
+
+def kafka_login(wire, token):
+    assert wire.ask(admin.SaslHandShakeRequest[1]("OAUTHBEARER")).error_code == 0
+    return wire.ask(admin.SaslAuthenticateRequest[1](f"n,,\1auth=Bearer {token}\1\1".encode()))
+
+
+def key_in(answer):
+    names = "AccessKeyId", "SecretAccessKey", "SessionToken"
+    return [answer["Credentials"][name] for name in names]
+
+
+def web_key(node, token, **more):
+    sts = client(node, service="sts")
+    return key_in(sts.assume_role_with_web_identity(WebIdentityToken=token, **ROLE, **more))
+
+
+def stored_key(node, name):
+    made = order(node, "user", "key", name)
+    return made["token_id"], made["token"]
+
+
+def test_groups_give_roles_on_every_node(cluster, node, provider):
+    session = sign_on(cluster, provider).ok()["session"]
+    for one in cluster.nodes:
+        assert whoami(one, session).ok()["user"] == "oidc:ann"
+        bearer(one, session).ask("GET", "/v1/admin/user?op=list").ok()
+    provider.user_info = STAFF
+    bob = bearer(node, sign_on(cluster, provider, sub="bob", groups=None).ok()["session"])
+    bob.command("SET", "shop:1", "x").ok()
+    bob.command("GET", "vault").refused(403)
+    bob.ask("GET", "/v1/admin/user?op=list").refused(403)
+    assert "oidc:bob" in operate(node, "audit").stdout
+    # Neither the name of a local user nor the groups of another subject give a right.
+    sign_on(cluster, provider, sub="root", groups=None).refused(403, "oidc-roles")
+
+
+def test_a_code_serves_only_the_login_that_asked_for_it(node, provider):
+    begun = step(node).ok()
+    for claims, why in ({"nonce": "other"}, "another login"), ({"aud": "programs"}, "audience"):
+        code = provider.authorize(begun["url"], **claims)
+        step(node, code=code, verifier=begun["verifier"]).refused(403, why)
+    step(node, code=provider.authorize(begun["url"]), verifier="x").refused(403, "invalid_grant")
+    step(node, code="x").refused(400, "verifier")
+    step(node, code="x" * 20_000).refused(413, "login-bytes-max")
+    Http(node, origin="http://other.test").ask("POST", "/v1/login/oidc", "{}").refused(403)
+
+
+def test_wrong_tokens_are_refused_at_every_port(cluster, provider):
+    head, _, signature = provider.token().split(".")
+    first, second, third = cluster.nodes
+    assume = client(third, service="sts").assume_role_with_web_identity
+    for token, why in [
+        (provider.token(exp=int(time.time()) - 1), "expired"),
+        (provider.token(exp=None), "no expiry"),
+        (provider.token(nbf=int(time.time()) + 900), "not valid yet"),
+        (provider.token(iss="https://other.test"), "issuer"),
+        (provider.token(aud=["other"]), "audience"),
+        (provider.token("ec", "ES256", new_key()), "not signed with a key"),
+        (f"{head}.{provider.token(sub='eve').split('.')[1]}.{signature}", "not signed with a key"),
+        (provider.token(algorithm="none", key=""), "not signed"),
+        (provider.token(algorithm="HS256", key=CLIENT_SECRET), "not signed"),
+        (provider.token(groups=["other"]), "no group"),
+        (provider.token(sub=None), "oidc-user-claim"),
+        (provider.token(sub="a\nb"), "control characters"),
+        ("opaque", "not a signed JWT"),
+    ]:
+        whoami(first, token).refused(401, why)
+        with Wire(second) as wire:
+            assert why in kafka_login(wire, token).error_message and wire.is_closed()
+        code = "ExpiredToken" if why == "expired" else "InvalidParameterValue"
+        assert code_of(assume, WebIdentityToken=token, **ROLE) == code
+
+
+def test_a_new_key_of_the_provider_works_at_once(node, provider):
+    whoami(node, provider.token(algorithm="PS256", aud=["other", "programs"])).ok()
+    provider.keys["next"] = new_key()
+    whoami(node, provider.token("next", "ES256")).ok()
+
+
+def test_a_stored_user_gives_rights_and_turns_a_person_off(node, provider):
+    token = provider.token(sub="job", groups=None)
+    add_user(node, "oidc:job", "--role", "reader", "--no-password")
+    s3 = client(node, web_key(node, token))
+    s3.list_objects_v2(Bucket="vault")
+    with Wire(node) as wire:
+        assert kafka_login(wire, token).error_code == 0
+        order(node, "user", "set", "oidc:job", "--no-login")
+        assert wire.is_closed()
+    whoami(node, provider.token(sub="job")).refused(401, "turned off")
+    assert code_of(s3.list_buckets) == "InvalidAccessKeyId"
+
+
+def test_a_session_ends_with_its_password_or_by_order(cluster, node, provider):
+    add_user(node, "carl", "--role", "reader")
+    session, other = session_of(node, "carl"), cluster.nodes[1]
+    assert whoami(other, session).ok()["user"] == "carl"
+    bearer(other, session).ask("POST", "/v1/login").refused(400)
+    bearer(other, session).ask("POST", "/v1/admin/user?op=end-sessions").refused(403)
+    whoami(other, session[:-8]).refused(401)
+    order(node, "user", "set", "carl", "--new-password", stdin="another")
+    whoami(other, session).refused(401)
+
+    session, key = session_of(node, "root"), web_key(node, provider.token())
+    whoami(other, key[2]).refused(401)
+    order(node, "user", "end-sessions")
+    whoami(other, session).refused(401, "ended")
+    assert code_of(client(other, key).list_buckets) == "InvalidAccessKeyId"
+
+
+def test_librdkafka_has_the_rights_of_its_token(cluster, node, provider):
+    with Wire(node) as wire:
+        for _ in range(2):
+            assert 0 < kafka_login(wire, provider.token()).session_lifetime_ms <= 1800_000
+        for name in "shop.orders", "vault":
+            wire.create(name=name)
+        assert "cannot change its user" in kafka_login(wire, provider.token(**STAFF)).error_message
+    producer = confluent_kafka.Producer({
+        "bootstrap.servers": servers(*cluster.nodes),
+        "security.protocol": "SASL_PLAINTEXT",
+        "sasl.mechanism": "OAUTHBEARER",
+        "oauth_cb": lambda _: (provider.token(**STAFF), time.time() + 1800),
+    })
+    errors = {}
+    for name in "shop.orders", "vault":
+        producer.produce(name, b"x", callback=lambda e, sent: errors.update({sent.topic(): e}))
+    assert producer.flush(PATIENCE) == 0
+    assert errors["shop.orders"] is None and errors["vault"].name() == "TOPIC_AUTHORIZATION_FAILED"
+
+
+def test_a_temporary_key_has_the_rights_and_the_life_of_its_parent(cluster, node):
+    add_user(node, "shop", "--role", "writer", "--keys", "shop/*", "--no-password")
+    parent, other = stored_key(node, "shop"), cluster.nodes[1]
+    key = key_in(client(node, parent, service="sts").assume_role(**ROLE))
+    for version in "s3", "s3v4":
+        s3 = client(other, key, signature_version=version)
+        form = s3.generate_presigned_post("shop", version)["fields"] | {"file": ("f", b"form")}
+        body, kind = urllib3.encode_multipart_formdata(form)
+        assert send(other, "POST", "/shop", body, {"Content-Type": kind})[0] == 204
+        link = s3.generate_presigned_url("get_object", {"Bucket": "shop", "Key": version})
+        assert send(other, "GET", link)[2] == content(s3, "shop", version) == b"form"
+    assert code_of(s3.put_object, Bucket="vault", Key="a") == "AccessDenied"
+    assert code_of(client(node, key, service="sts").assume_role, **ROLE) == "AccessDenied"
+    assert code_of(client(node, key[:2]).list_buckets) == "InvalidAccessKeyId"
+    assert code_of(client(node, (key[0], "x", key[2])).list_buckets) == "SignatureDoesNotMatch"
+    guessed = client(node, (parent[0], "x"), service="sts")
+    assert code_of(guessed.assume_role, **ROLE) == "SignatureDoesNotMatch"
+    order(node, "user", "key", "shop", "--revoke", parent[0])
+    assert code_of(s3.list_buckets) == "InvalidAccessKeyId"
+
+
+def test_a_policy_only_narrows_a_temporary_key(node, provider):
+    places = [f"arn:aws:s3:::{name}" for name in ("shop/in/*", "vault/*", "shop/in/no")]
+    statements = [
+        {"Effect": "Allow", "Action": ["s3:*", "kms:Decrypt"], "Resource": places[:2]},
+        {"Effect": "Deny", "Action": "s3:PutObject", "Resource": places[2]},
+    ]
+    policy = json.dumps({"Version": "2012-10-17", "Statement": statements})
+    client(node, web_key(node, provider.token(**STAFF))).put_object(Bucket="shop", Key="out")
+    s3 = client(node, web_key(node, provider.token(**STAFF), Policy=policy))
+    s3.put_object(Bucket="shop", Key="in/yes")
+    for bucket, name in ("shop", "out"), ("shop", "in/no"), ("vault", "a"):
+        assert code_of(s3.put_object, Bucket=bucket, Key=name) == "AccessDenied"
+    root = client(node, web_key(node, provider.token(), Policy=policy))
+    copy = {"Bucket": "shop", "Key": "in/copy", "CopySource": "shop/out"}
+    assert code_of(root.copy_object, **copy) == "AccessDenied"
+    assert root.delete_objects(Bucket="shop", Delete={"Objects": [{"Key": "out"}]})["Errors"]
+    for method in root.list_objects_v2, root.delete_bucket_policy:
+        assert code_of(method, Bucket="shop") == "AccessDenied"
+
+
+@pytest.mark.parametrize("more, status, words", [
+    ({}, 200, "sts.amazonaws.com/doc/2011-06-15"),
+    ({"Action": "AssumeRole"}, 403, "needs a signature"),
+    ({"Action": "GetSessionToken"}, 400, "Action must be"),
+    ({"Version": ""}, 400, "MissingParameter"),
+    ({"DurationSeconds": "899"}, 400, "sts-time-max"),
+    ({"Policy": "{"}, 400, "no valid JSON"),
+    ({"Policy": "x" * 4097}, 400, "sts-policy-bytes-max"),
+    ({"PolicyArns.member.1.arn": "x"}, 400, "PolicyArns"),
+])
+def test_the_parameters_may_be_in_the_query(node, provider, more, status, words):
+    query = {"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15"}
+    query |= {"WebIdentityToken": provider.token()} | more
+    answer = send(node, "POST", "/?" + urllib.parse.urlencode(query))
+    assert answer[0] == status and words in answer[2].decode()
+
+
+def test_logins_outlive_the_provider_but_not_their_time(start_cluster, provider, monkeypatch):
+    cluster = prepared(provider, 1)
+    (node,) = cluster.nodes
+    clock = WallClock(cluster.directory)
+    node.prefix = clock.prefix()
+    node.options.append("--console-session-time=10min")
+    close(start_cluster(cluster))
+    session, token = sign_on(cluster, provider).ok()["session"], provider.token(**STAFF)
+    short = provider.token(exp=int(time.time()) + 600)
+    s3 = client(node, web_key(node, short))
+    lasting = client(node, web_key(node, short, DurationSeconds=3600))
+
+    monkeypatch.setattr(provider, "is_down", True)
+    step(node).refused(503, "identity provider")
+    whoami(node, token).ok()
+    assert node.terminate() == 0
+    node.start()
+    poll(lambda: whoami(node, session).ok(), PATIENCE, "the session", ignoring=OSError)
+    whoami(node, token).refused(503, "identity provider")
+    local = session_of(node, "root")
+    assert "oidc-unusable" in operate(node, "why", "--json").stdout
+    monkeypatch.undo()
+    poll(lambda: whoami(node, token).status == 200, PATIENCE, "the provider's return")
+
+    cluster.settings.write_text('oidc-roles = "ops=admin"')
+    node.process.send_signal(signal.SIGHUP)
+    poll(lambda: whoami(node, token).status == 401, PATIENCE, "the end of a role")
+
+    watcher = bearer(node, session)
+    watcher.send("GET", "/v1/events")
+    events = watcher.link.getresponse()
+    with Wire(node) as wire:
+        assert (kafka_login(wire, short).error_code, events.status) == (0, 200)
+        clock.set(time.time() + 700)
+        assert wire.is_closed()
+    events.read()
+    for one in session, local:
+        whoami(node, one).refused(401, "expired")
+    assert code_of(s3.list_buckets) == "ExpiredToken"
+    lasting.list_buckets()
+
+
+def test_wrong_settings_are_named_and_secrets_are_not_shown(node, provider):
+    for wrong in "oidc-issuer=login", "oidc-client-id=a", "oidc-roles=ops", "s3-webhooks=a=hush":
+        done = run("config", f"--{wrong}")
+        assert done.returncode == 2 and wrong.split("=")[0] in done.stderr
+        assert "hush" not in done.stderr
+    assert "hush" not in run("config", *provider.options, code=0).stdout
+    assert operate(node, "config", "set", "oidc-roles", "*=admin").returncode != 0
