@@ -168,6 +168,8 @@ QUERIES = {
 ROUTES = {
     **{("GET", path): EVERYBODY for path in PROBES.split()},
     **{("GET", path): USERS for path in "/status /v1/events /v1/whoami /v1/kv".split()},
+    ("POST", "/v1/login"): USERS,
+    **{(method, "/v1/login/oidc"): EVERYBODY for method in ("GET", "POST")},
     **{("GET", f"/v1/{name}"): USERS for name in OPERATORS.split()},
     **{("POST", f"/v1/{name}"): ADMIN for name in OPERATORS.split()},
     ("GET", "/v1/identity"): USERS,

@@ -20,6 +20,13 @@ std::string_view context_of(edge::Passes::Use use) {
     return use == edge::Passes::Use::S3 ? "s3" : "console";
 }
 
+// No backup has the client's secret, so the pass key alone cannot name another user or group.
+std::string proof_for(const edge::Pass& pass, const config::OidcSettings& settings) {
+    const std::string secret = settings.issuer + " " + settings.client_secret;
+    const Bytes claim = members::encode(edge::Pass{.user = pass.user, .groups = pass.groups});
+    return runtime::sha256_digits(secret + runtime::sha256_digits(claim.view()));
+}
+
 }  // namespace
 
 NodePasses::NodePasses(const config::Settings& settings, Guard& guard,
@@ -27,9 +34,7 @@ NodePasses::NodePasses(const config::Settings& settings, Guard& guard,
     : guard_(guard),
       cipher_(cipher),
       session_time_(settings.session_time),
-      provider_(settings.oidc),
-      provider_proof_(
-          runtime::sha256_digits(settings.oidc.issuer + " " + settings.oidc.client_secret)) {}
+      provider_(settings.oidc) {}
 
 void NodePasses::start(node::ClusterAccess& access, std::function<void()> review) {
     access_ = &access;
@@ -227,10 +232,8 @@ port::Task<> NodePasses::follow_provider() {
 }
 
 Result<edge::User> NodePasses::admit(const IdentityProvider::Person& person) const {
-    edge::Pass pass{.user = "oidc:" + person.name,
-                    .expires = person.expires,
-                    .is_of_provider = true,
-                    .proof = provider_proof_};
+    edge::Pass pass{
+        .user = "oidc:" + person.name, .expires = person.expires, .is_of_provider = true};
     if (!users::check_user_name(pass.user) || without_controls(pass.user) != pass.user)
         return fail(Errc::InvalidArgument,
                     "the name in the token has blanks or control characters, or is too long "
@@ -239,11 +242,12 @@ Result<edge::User> NodePasses::admit(const IdentityProvider::Person& person) con
     for (const std::string& group : person.groups)
         if (std::ranges::count(now->mappings, group, &oidc::Mapping::group) > 0)
             pass.groups.push_back(group);
+    pass.proof = proof_for(pass, provider_.settings);
     return user_of(std::make_shared<const edge::Pass>(std::move(pass)));
 }
 
 Result<edge::User> NodePasses::user_of(const edge::PassPtr& pass) const {
-    if (issuer().empty() || pass->proof != provider_proof_)
+    if (issuer().empty() || pass->proof != proof_for(*pass, provider_.settings))
         return fail(
             Errc::InvalidArgument,
             "the session began with another oidc-issuer or oidc-client-secret than this node has");
@@ -278,7 +282,6 @@ port::Task<Result<edge::User>> NodePasses::finish(port::Shard& shard, SignOn flo
 }
 
 std::vector<admin::Finding> NodePasses::findings() const {
-    using enum admin::FindingCode;
     std::vector<admin::Finding> all;
     if (!access_) return all;
     const auto add = [&](admin::FindingCode code, const std::string& what, const char* next) {
@@ -286,34 +289,36 @@ std::vector<admin::Finding> NodePasses::findings() const {
                                      "on node " + to_string(access_->self()) + ", " + what, next));
     };
     if (const std::string trouble = provider_.trouble(); !trouble.empty())
-        add(OidcUnusable, trouble,
+        add(admin::FindingCode::OidcUnusable, trouble,
             "Passwords and sessions still work. Check the provider, oidc-issuer and oidc-ca.");
     if (!issuer().empty() && !guard_.required())
-        add(OidcUnusable, "oidc-issuer is set, but clients need no login",
+        add(admin::FindingCode::OidcUnusable, "oidc-issuer is set, but clients need no login",
             "Add a local administrator with asterias user add NAME --role admin, and then run "
             "asterias user set default --no-login.");
     const auto now = state();
     for (const oidc::Mapping& mapping : now->mappings)
         if (!users::find_role(guard_.directory()->table(), mapping.role))
-            add(OidcUnusable, "oidc-roles names the unknown role " + mapping.role,
+            add(admin::FindingCode::OidcUnusable,
+                "oidc-roles names the unknown role " + mapping.role,
                 "Correct the setting, or create the role with asterias user role.");
     std::set<std::string> missing = guard_.missing_master_keys();
     if (now->key.empty() && !now->stored.empty()) missing.emplace(edge::master_key_of(now->stored));
     if (!missing.empty())
-        add(SecretsUnreadable,
+        add(admin::FindingCode::SecretsUnreadable,
             "access keys or sessions fail without the master key " +
                 without_controls(join_text(missing, ", ")),
             "Add that key to master-key-file, and reload the node. If the key is lost, replace the "
             "access keys, and run asterias user end-sessions.");
     if (!dissent_.empty())
-        add(SecretsUnsealed,
+        add(admin::FindingCode::SecretsUnsealed,
             "the first master key is not that of node " + dissent_ + ", so it encrypts no secrets",
             "Give all nodes the same master-key-file, and reload them.");
     else if (const std::string first = first_master_key();
              !first.empty() && access_->catalogue()->level >= kv::Level::Histories &&
              (first != agreed_master_key() ||
               (guard_.needs_sealing() && site::expect_primary(*access_->catalogue()))))
-        add(SecretsUnsealed, "the first master key does not encrypt the stored secrets yet",
+        add(admin::FindingCode::SecretsUnsealed,
+            "the first master key does not encrypt the stored secrets yet",
             "That takes a few seconds once all nodes are up. Keep the earlier keys until then.");
     return all;
 }

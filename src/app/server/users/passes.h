@@ -74,7 +74,6 @@ private:
     const port::FileCipher& cipher_;
     const Duration session_time_;
     IdentityProvider provider_;
-    const std::string provider_proof_;
     node::ClusterAccess* access_ = nullptr;
     std::function<void()> review_;
     std::string dissent_;  // names a node with another first master key
