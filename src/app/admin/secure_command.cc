@@ -54,11 +54,10 @@ void print_security(const json::Value& reply, const Arguments&) {
         return;
     }
     const bool closed = state.stage == "closed";
-    std::puts(
-        closed
-            ? "The cluster is secured: it accepts only TLS connections, and only its "
-              "own nodes.\nA node whose setting client-tls is optional also serves clients without TLS."
-            : "The cluster accepts connections with and without TLS.");
+    std::puts(closed ? "The cluster is secured: it accepts only TLS connections, and only its "
+                       "own nodes.\nA node whose setting client-tls is optional also serves "
+                       "clients without TLS."
+                     : "The cluster accepts connections with and without TLS.");
     std::printf("Certificate authority %s, valid until %s\n", state.authority.c_str(),
                 date_of(state.authority_expires).c_str());
     for (const admin::NodeSecurity& node : state.nodes) {

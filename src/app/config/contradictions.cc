@@ -127,10 +127,10 @@ private:
     void publication() {
         const auto& s = settings_;
         if (!names_a_machine(s.public_host))
-            find(
-                {"public-host"},
-                said("public-host") + " '" + s.public_host +
-                    "' is not the name or address of one machine. Give it without a port, and list ports that differ in public-ports");
+            find({"public-host"},
+                 said("public-host") + " '" + s.public_host +
+                     "' is not the name or address of one machine. Give it without a port, and "
+                     "list ports that differ in public-ports");
         if (s.public_host.empty() && !s.public_ports.empty())
             find({"public-ports", "public-host"},
                  said("public-ports") + " needs public-host; set that one, too");

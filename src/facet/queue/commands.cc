@@ -461,7 +461,8 @@ Reply queue_retry(Run& run) { return with_request(run, queue::retry_named); }
 
 Reply queue_import(Run& run) {
     return with_request(run, [](queue::Store& store, const queue::Request& request) {
-        return queue::import_messages(store, request.step.name, request.imported);
+        return queue::import_messages(store, request.step.name, request.imported,
+                                      request.restore_ms);
     });
 }
 

@@ -329,7 +329,7 @@ Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step
             store.want(BackgroundTask::Serve, id);
         if (seen) {
             published.id = seen->value;
-        } else if (!refuses(queue, step.content.body.size())) {
+        } else if (if_full == IfFull::Exceed || !refuses(queue, step.content.body.size())) {
             takers.push_back(queue);
         } else {
             if (published.refusal.empty()) published.refusal = refusal_of(queue);

@@ -13,7 +13,7 @@ struct Published {
     std::string refusal{};  // if a queue was full
 };
 // What a full queue means for the other queues of a message.
-enum class IfFull : bool { RefuseAll, ServeOthers };
+enum class IfFull : uint8_t { RefuseAll, ServeOthers, Exceed };
 // The queues of the last message. They hold for the next one with the same exchange and key, if no
 // other step comes between the two.
 struct LastRoute {

@@ -272,6 +272,7 @@ constexpr Argument kImportCount{"nummessages", "count", {Takes::Count, 0, kCount
                                 kInto<&Request::count>, "Number of messages that follow; 0 only asks for the room"};
 constexpr Argument kImportOptions[] = {
     {"MESSAGE head body", "message", grammar::kPair, kInto<add_imported>, "A message; the head has its encoded exchange, routing key and properties"},
+    {"RESTORE milliseconds", "restore", kAnyTime, kInto<&Request::restore_ms>, "Store the messages with this delay, even beyond the limits of the queue; needs the right to all keys"},
 };
 
 constexpr grammar::Command kCommands[] = {

@@ -192,6 +192,8 @@ Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& 
     const auto read =
         queue::read_request(static_cast<queue::Call>(spec.call), request.arguments().subspan(1));
     if (!read) return {};
+    if (read->restore_ms && !grant.covers(Space::Key, users::kReadWrite))
+        return Denial{Reason::AllKeys, spec.name};
     // A policy can redirect the messages of every queue of its virtual host. An operator policy
     // binds the owners of a virtual host, so the right to their own names does not suffice.
     if (spec.id == CommandId::PolicySet || spec.id == CommandId::PolicyDelete) {

@@ -13,6 +13,7 @@
 #include "client/console/version.h"
 #include "core/catalogue/units.h"
 #include "core/users/owners/claims.h"
+#include "core/users/rules.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/envelope.h"
 #include "facet/file/records.h"
@@ -98,6 +99,7 @@ private:
     const std::string name_ = options_.app, as_ = options_.as.empty() ? name_ : options_.as;
     users::Application saved_, live_;  // the latter has no database if the cluster lacks it
     bool is_new_ = false;
+    std::string rules_;                   // the saved commands and limits of its user
     Sentences buckets_, hosts_, topics_;  // by their saved names
     std::optional<sql::Rewind> rewind_;
     Sentences left_out_, notes_;
@@ -124,6 +126,10 @@ Result<> ApplicationRestore::find_in_source() {
     const users::Table table = TRY(source_.users());
     if (table.users.contains(name_)) saved_ = table.users.at(name_).application;
     if (saved_.database == 0) return not_saved(job_for(name_), "application");
+    const users::User& user = table.users.at(name_);
+    rules_ = fmt::format("{} notify={} connections-max={} commands-per-second={}",
+                         users::describe_commands(user.selectors.front()), saved_.events,
+                         user.connections_max, user.commands_per_second);
     if (!is_new_ && saved_.is_whole && !live_.is_whole)
         return fail(Errc::Conflict,
                     "the saved application has 16 databases. Run asterias app set " + name_ +
@@ -183,14 +189,14 @@ Result<> ApplicationRestore::load() {
 }
 
 Result<BucketChanges> ApplicationRestore::changes_of(const std::string& bucket) {
-    std::map<std::string, std::pair<std::string, uint64_t>> present;
+    std::map<std::string, std::pair<std::string, std::string>> present;
     for (api::FileVersions list{.prefix = renamed(bucket), .is_recursive = true};;) {
         const resp::Value reply = TRY(cluster_.link().ask(list));
         if (errors::is(reply, errors::NotFound)) break;
         if (reply.is_error()) return refusal(reply);
         const auto page = kv::from_reply<api::FileVersionPage>(reply);
         for (const api::FileVersionRow& row : page.versions)
-            if (row.latest && !row.delete_marker) present[row.path] = {row.etag, row.bytes};
+            if (row.latest && !row.delete_marker) present[row.path] = {row.etag, row.version};
         if (!page.next) break;
         list.after = *page.next;  // this skips the older versions of that file
     }
@@ -198,8 +204,8 @@ Result<BucketChanges> ApplicationRestore::changes_of(const std::string& bucket) 
     const auto compare = [&](const std::string& path, const file::Entry& entry,
                              const file::Manifest& manifest) {
         const auto found = present.find(path);
-        const bool is_same =
-            found != present.end() && found->second == std::pair(entry.etag, entry.bytes);
+        const bool is_same = found != present.end() &&
+                             found->second == std::pair(entry.etag, std::to_string(entry.version));
         if (!is_same && !file::envelope_header(manifest.headers)) return;
         if (!is_same) changes.encrypted.push_back(path);
         changes.kept.insert(path);
@@ -220,6 +226,8 @@ Result<> ApplicationRestore::import_keys(const SavedKeys& keys, bool is_trial) {
 }
 
 Result<> ApplicationRestore::check_data(const SavedKeys& keys) {
+    // This changes nothing, and is refused if the cluster takes no writes.
+    TRY(cluster_.link().demand({"SET", "asterias-restore-" + source_.id(), "", "XX"}));
     TRY(import_keys(keys, true));
     if (keys.of_rings > 0)
         left_out_.push_back(count_text(keys.of_rings, "collection") +
@@ -230,7 +238,8 @@ Result<> ApplicationRestore::check_data(const SavedKeys& keys) {
             left_out_.push_back("the encrypted file " + shown(path));
     for (const std::string& host : hosts_)
         if (const uint64_t count = TRY(count_undelivered(job_for(host))))
-            left_out_.push_back(count_text(count, "message") + " in delayed exchanges");
+            left_out_.push_back(count_text(count, "message") +
+                                " in delayed exchanges or server-named queues");
     if (!is_new_) return {};
     const json::Value plan = TRY(ask("POST", creation() + "&dry_run=1"));
     for (const json::Value& obstacle : plan.array("obstacles"))
@@ -296,6 +305,8 @@ Result<int> ApplicationRestore::write(const SavedKeys& keys) {
     TRY(find_in_cluster());
     if (live_.database == 0)
         return fail(Errc::Conflict, "the application has been deleted meanwhile");
+    if (is_new_)
+        TRY(cluster_.link().demand(users::split_rules("ACL SETUSER " + as_ + " " + rules_)));
     if (rewind_) TRY_OR_EXIT(sql::rewind(*rewind_, sql::Rewind::Step::Stop, caller_));
     for (const std::string& bucket : buckets_)
         TRY(write_files(bucket));
@@ -329,7 +340,7 @@ void ApplicationRestore::print(uint64_t keys) {
         notes_.push_back("this is left out: " + join_first(left_out_, kThingsNamed));
     if (is_new_ && !options_.dry_run)
         notes_.push_back(
-            fmt::format("{0} is paused, and its buckets have no policies or rules. To use it, run "
+            fmt::format("{0} is paused, and its buckets have no settings. To use it, run "
                         "asterias app set {0} --no-paused, and asterias app password {0} for its "
                         "variables",
                         as_));
@@ -390,8 +401,8 @@ Result<int> ApplicationRestore::run() {
         if (auto code = write(keys); code != kDone) {
             caller_.tell(as_ + " is paused, and only partly restored. When the cause is fixed, " +
                          (is_copy() ? "delete it, and repeat this command"
-                                    : "repeat this command with --yes") +
-                         (source_.moment() ? " and --to '" + source_.id() + "'" : ""));
+                                    : "repeat this command, adding --yes") +
+                         (source_.moment() ? ". The moment is --to '" + source_.id() + "'" : ""));
             return code;
         }
     }

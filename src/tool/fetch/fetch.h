@@ -128,7 +128,7 @@ Result<FetchOutcome> fetch_queue(const Job& job);
 Result<FetchOutcome> fetch_topic(const Job& job);
 
 // These take virtual hosts as `name` and `as`, and require a loaded source.
-// Returns the number of messages in delayed exchanges, which cannot be restored.
+// Counts the messages that cannot be restored: those of delayed exchanges and server-named queues.
 Result<uint64_t> count_undelivered(const Job& job);
 // Restores the policies, exchanges, queues and bindings. Requires: the virtual host is empty.
 Result<FetchOutcome> fetch_virtual_host(const Job& job);

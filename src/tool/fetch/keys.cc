@@ -1,6 +1,7 @@
 // The keys of an application go through a temporary engine into an RDB file, because an import can
 // write such a file beside the keys of other applications, whatever the size of its values.
 #include "base/check.h"
+#include "facet/ap/cell.h"
 #include "facet/rdb/slice.h"
 #include "facet/script/script_store.h"
 #include "tool/fetch/fetch.h"
@@ -69,8 +70,14 @@ Result<> gather_keys(RecordSource& source, const users::Application& application
         const auto number = static_cast<uint16_t>(item.database() ^ application.database);
         if (number >= (application.is_whole ? kApplicationDatabases : 1)) return {};
         kv::Record record = TRY(kv::decode_record(item.value));
+        if (is_of_ring) {
+            const auto cell = ap::decode_cell(record.value);
+            const bool is_string = cell && cell->has_value();
+            saved.of_rings += !is_string;
+            if (!is_string) return {};
+            record.value = Bytes::copy(cell->value(ap::Kind::String));
+        }
         ++saved.count;
-        saved.of_rings += is_of_ring && record.type != kv::Type::String;
         key = kv::data_key(kScratchKeyspace, number, item.user_key());
         if (!kv::spread_id(record).empty()) {
             id = kv::collection_id(GroupId(1), kv::Revision(saved.count), 0);

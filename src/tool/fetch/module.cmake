@@ -3,5 +3,5 @@ module(COLD
             core/restore facet/chunk facet/consumer facet/file facet/file_commands facet/queue
             facet/topic facet/topic_commands service/restore client client/console tool/archive
             tool/backup tool/kafka tool/restore tool/transfer core/stream core/users facet/rdb
-            facet/script proto/http tool/rdb tool/sql wire/admin wire/rdb
+            facet/ap facet/script proto/http tool/rdb tool/sql wire/admin wire/rdb
        HEAVY fmt::fmt)

@@ -52,7 +52,7 @@ public:
 
     Result<FetchOutcome> run() {
         // In the restore of an application, dead letters of its other queues may come first.
-        const bool exists = job_.is_loaded ? !job_.only_defines : TRY(check_target());
+        const bool exists = !job_.is_loaded && TRY(check_target());
         TRY(job_.load(
             {[](std::string_view name) { return catalogue::unit_of(name) == "@queues"; }}));
         const Records owner = TRY(job_.source.records_of(kv::Facet::Queues));
@@ -150,7 +150,9 @@ private:
         const queue::Imported imported{message.exchange, message.routing_key,
                                        delivered_properties(message, queue::kPropertiesBytesMax),
                                        message.content.body};
-        if (delay_ms > 0) return put_delayed(imported, message.priority, delay_ms);
+        if (delay_ms > 0 && !job_.is_loaded)
+            return put_delayed(imported, message.priority, delay_ms);
+        if (delay_ms > 0) TRY(send());
         const size_t bytes = kBytesBesideMessage + imported.bytes();
         const size_t most = std::min(kMessageBytesAtOnce, job_.link.cluster().value_bytes_max);
         if (batch_count_ == kMessagesAtOnce || batch_bytes_ + bytes > most) TRY(send());
@@ -159,10 +161,10 @@ private:
         ++batch_count_;
         batch_bytes_ += bytes;
         outcome_.bytes += imported.body.size();
-        return {};
+        return delay_ms > 0 ? send(delay_ms) : Result<>();
     }
 
-    // QUEUE.IMPORT cannot delay a message, and QUEUE.PUT cannot give it a routing key.
+    // Only an administrator can import with a delay, and QUEUE.PUT cannot give it a routing key.
     Result<> put_delayed(const queue::Imported& message, uint8_t priority, int64_t delay_ms) {
         const auto properties = amqp::Properties::read(message.properties);
         if (!properties) return fail(Errc::Corrupt, "a message of the backup is malformed");
@@ -177,10 +179,11 @@ private:
         return {};
     }
 
-    Result<> send() {
+    Result<> send(int64_t delay_ms = 0) {
         if (batch_count_ == 0) return {};
         Link::Command command = api::QueueImport{job_.as, batch_count_};
         std::ranges::move(std::exchange(batch_, {}), std::back_inserter(command));
+        if (job_.is_loaded) command.insert(command.end(), {"RESTORE", std::to_string(delay_ms)});
         const resp::Value reply = TRY(job_.link.demand_once(std::move(command)));
         if (std::cmp_not_equal(kv::from_reply<api::QueueImported>(reply).stored, batch_count_))
             return fail(Errc::Conflict,

@@ -1,6 +1,6 @@
 // A virtual host gets all its definitions before its first message, because a message may expire at
 // once, and then needs its dead-letter exchange. Exclusive queues end with their connections, so
-// they are left out.
+// they are left out. So are queues that the server has named, because no command can create them.
 #include "core/users/owners/claims.h"
 #include "facet/queue/api.h"
 #include "facet/queue/groups/places.h"
@@ -33,7 +33,22 @@ std::string in_new_host(const Job& job, const Bytes& name) {
 
 std::string table_as_json(const Bytes& table) { return amqp::to_json(amqp::read_table(table)); }
 
+// A newer limit could drop restored messages.
+Result<> remove_policies(const Job& job) {
+    for (const bool is_operator : {false, true}) {
+        api::PolicyList list{.count = queue::kCountMax, .is_operator = is_operator};
+        if (job.as != queue::kRootHost) list.prefix = queue::Name{job.as, ""}.full();
+        const resp::Value reply = TRY(job.link.demand(list));
+        for (const api::PolicyRow& row : kv::rows_from_reply<api::PolicyRow>(reply)) {
+            const api::PolicyDelete deletion{row.name, is_operator};
+            if (queue::Name::of(row.name).host == job.as) TRY(job.link.demand(deletion));
+        }
+    }
+    return {};
+}
+
 Result<> set_policies(const Job& job, const Records& owner) {
+    TRY(remove_policies(job));
     const auto set = [&job](std::string_view key, const queue::Policy& policy) -> Result<> {
         const Bytes name = Bytes::copy(key.substr(2));
         if (queue::Name::of(name).host != job.name) return {};
@@ -65,10 +80,12 @@ Result<uint64_t> count_undelivered(const Job& job) {
     uint64_t count = 0;
     const auto queues = TRY(things_of_host<queue::Definition>(job, queue::Kind::Definition));
     for (const auto& [id, saved] : queues) {
-        if (!saved.holds_delays()) continue;
+        const bool lasts = saved.owner.empty() && !(saved.flags & queue::flag::kAutoDelete);
+        if (!saved.holds_delays() && !(lasts && queue::Name::of(saved.name).is_reserved()))
+            continue;
         const Records home = TRY(job.source.records_of(queue::facet_of(saved.home)));
         const auto state = TRY(home.get_as<queue::State>(key_of(queue::Kind::State, id)));
-        if (state) count += state->ready + state->delayed;
+        if (state) count += state->ready + state->delayed + state->unacked;
     }
     return count;
 }
@@ -78,7 +95,8 @@ Result<FetchOutcome> fetch_virtual_host(const Job& job) {
     const auto exchanges = TRY(things_of_host<queue::Exchange>(job, queue::Kind::Exchange));
     auto queues = TRY(things_of_host<queue::Definition>(job, queue::Kind::Definition));
     std::erase_if(queues, [](const auto& one) {
-        return !one.second.owner.empty() || users::is_cluster_queue(one.second.name.view());
+        return !one.second.owner.empty() || queue::Name::of(one.second.name).is_reserved() ||
+               users::is_cluster_queue(one.second.name.view());
     });
     TRY(set_policies(job, owner));
     std::map<uint64_t, std::string> names;

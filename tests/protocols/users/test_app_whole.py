@@ -299,6 +299,38 @@ def test_one_application_is_restored_beside_its_neighbour(node, blog, tmp_path, 
     assert books_of(app) == before and blog.redis.call("GET", "paid") == b"2"
 
 
+def test_full_queues_metadata_rules_and_keys_of_the_mode_ap_come_back(node, root, tmp_path):
+    app, limit = App(node, "edge"), {"x-max-length": 2, "x-overflow": "reject-publish"}
+    root.call("ACL", "SETUSER", "edge", "-@scripting")
+    order(node, "keyspace", "create", "ring", "--mode", "ap")
+    poll(lambda: attempt(app.redis, "SET", "ring:n", 5) == "OK", PATIENCE, "the keyspace")
+    app.redis.call("INCR", "ring:n")
+    app.s3.put_object(Bucket="edge", Key="a", ContentType="text/old")
+    with app.amqp() as link:
+        channel = link.channel()
+        channel.queue_declare("", auto_delete=True)
+        channel.queue_declare("full", arguments=limit)
+        app.redis.call("QUEUE.PUT", "@edge/full", "held")
+        assert channel.basic_get("full")[2] == b"held"
+        app.redis.call("QUEUE.PUT", "@edge/full", "ready")
+        app.redis.call("QUEUE.PUT", "@edge/full", "later", "DELAY", 9_000_000)
+        order(node, "backup", tmp_path / "store")
+    assert "NOPERM" in refusal(app.redis, "QUEUE.IMPORT", "@edge/full", 0, "RESTORE", 0)
+    root.call("POLICY.SET", "@edge/newer", ".*", '{"max-length": 1}')
+    app.s3.put_object(Bucket="edge", Key="a", ContentType="text/new")
+    words = "restore", tmp_path / "store", "--app", "edge", "--id", "latest"
+    order(node, *words, "--yes")
+    queue = root.call("QUEUE.INFO", "@edge/full")
+    assert [queue[queue.index(state) + 1] for state in (b"ready", b"delayed")] == [2, 1]
+    assert "newer" not in str(root.call("POLICY.LIST"))
+    assert app.connect().call("INCR", "ring:n") == 7
+    assert app.s3.head_object(Bucket="edge", Key="a")["ContentType"] == "text/old"
+    order(node, "app", "delete", "edge", "--yes")
+    order(node, *words)
+    order(node, "app", "set", "edge", "--no-paused")
+    assert "NOPERM" in str(App(node, "edge", verb="password").script("return 1"))
+
+
 def test_a_restore_changes_nothing_if_a_part_cannot_come_back(node, tmp_path):
     app = App(node, "late")
     with app.amqp() as link:

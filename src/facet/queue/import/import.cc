@@ -60,17 +60,22 @@ Result<> check_imported(const Imported& message) {
 }
 
 Checked<kv::Reply> import_messages(Store& store, const Bytes& name,
-                                   std::span<const Imported> messages) {
+                                   std::span<const Imported> messages,
+                                   std::optional<uint64_t> restore_ms) {
     const Queue queue = TRY(find_queue(store, name, {}));
     uint64_t bytes = 0;
     for (const Imported& message : messages)
         bytes += message.body.size();
     uint64_t stored = 0;
     if (const Room room = room_in(queue);
-        !messages.empty() && messages.size() <= room.messages && bytes <= room.bytes) {
+        !messages.empty() &&
+        (restore_ms || (messages.size() <= room.messages && bytes <= room.bytes))) {
         const Name own = Name::of(name);
-        for (const Imported& message : messages)
-            put_into(store, {queue.id}, step_of_imported(message, own), IfFull::RefuseAll);
+        for (const Imported& message : messages) {
+            Step step = step_of_imported(message, own);
+            step.delay_ms = restore_ms.value_or(0);
+            put_into(store, {queue.id}, step, IfFull::Exceed);
+        }
         stored = messages.size();
         note_use(store, queue);
     }

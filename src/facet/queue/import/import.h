@@ -26,7 +26,9 @@ Result<> check_imported(const Imported& message);
 
 class Store;
 // Returns how many messages were stored, and how many more messages and bytes the queue takes.
+// With `restore_ms`, the messages get that delay, and need no room, like those that are requeued.
 Checked<kv::Reply> import_messages(Store& store, const Bytes& name,
-                                   std::span<const Imported> messages);
+                                   std::span<const Imported> messages,
+                                   std::optional<uint64_t> restore_ms);
 
 }  // namespace asterias::queue
