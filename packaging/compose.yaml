@@ -15,8 +15,8 @@ services:
     environment:
       # The names in the certificate. Other containers use the name of this service.
       ASTERIAS_HTTP_NAMES: asterias,${PUBLIC_HOST:-localhost}
-      # Kafka's clients connect to this name, whichever one they were given.
-      ASTERIAS_KAFKA_ADVERTISE: ${PUBLIC_HOST:-localhost}
+      # Kafka's clients outside of Docker are sent to this name.
+      ASTERIAS_PUBLIC_HOST: ${PUBLIC_HOST:-localhost}
     ports:
       - ${PUBLISH_ON:-127.0.0.1}:6379:6379 # Redis
       - ${PUBLISH_ON:-127.0.0.1}:8080:8080 # HTTP and the dashboard

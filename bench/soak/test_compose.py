@@ -4,13 +4,13 @@ import re
 from typing import Any
 
 import pytest
+from _image import Container, instructions, unpack_image, words_of
 from _resp import Resp
 from _sandbox import Network
 from _secure import Login
 from _tap import poll
 from conda import installed_prefix
 from soak.commands import output_of
-from soak.image import Container, instructions, unpack_image
 
 PATIENCE_SECONDS = 180
 FILES = {"node": ["compose.yaml"], "postgresql": ["compose.yaml", "compose.postgresql.yaml"]}
@@ -25,11 +25,6 @@ def service_of(target: str) -> Any:
     files = [f"--file=packaging/{name}" for name in FILES[target]]
     project = json.loads(output_of(compose(), *files, "config", "--format=json"))
     return project["services"]["asterias"]
-
-
-def words_of(instruction: str) -> list[str]:
-    lists = re.findall(rf"^{instruction} .*?(\[.*\])$", instructions("node"), re.M)
-    return list(json.loads(lists[0]))
 
 
 # This test also installs Compose, which the next one cannot do in its namespaces.

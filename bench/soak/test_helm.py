@@ -11,17 +11,18 @@ from typing import Any
 
 import pytest
 from _cluster import Cluster
+from _image import Container, unpack_image
 from _sandbox import GATEWAY, Network, tell
 from _tap import poll
 from conda import installed_prefix
 from soak.commands import output_of
-from soak.image import Container, unpack_image
 from soak.test_kubernetes import PATIENCE_SECONDS, TOKEN, Api, api_server, api_server_program
 
 CHART = "packaging/chart"
 SQL = "--set=postgresql.enabled=true,postgresql.podNetwork=10.244.0.0/16"
 SPACE = "/api/v1/namespaces/default"
 ACCOUNT = pathlib.Path("/run/secrets/kubernetes.io/serviceaccount")
+APPLIED = '[app.shop]\npassword = { env = "SHOP" }\n[topic.orders]\n'
 
 
 def helm() -> str:
@@ -78,6 +79,16 @@ class Kubernetes:
     def store(self, entries: dict[str, str]) -> None:
         path = f"{SPACE}/secrets/asterias"
         self.api.ask("PUT", path, self.api.ask("GET", path) | {"stringData": entries})
+
+    def mount_file(self) -> None:
+        spec = self.template()["spec"]
+        (volume,) = (one for one in spec["volumes"] if "secret" in one)
+        mounts = {one["name"]: one["mountPath"] for one in spec["containers"][0]["volumeMounts"]}
+        folder = pathlib.Path(mounts[volume["name"]])
+        folder.mkdir()
+        secret = self.api.ask("GET", f"{SPACE}/secrets/{volume['secret']['secretName']}")
+        for name, text in secret["data"].items():
+            (folder / name).write_bytes(base64.b64decode(text))
 
     def mount_account(self) -> None:
         made = self.api.ask("POST", f"{SPACE}/serviceaccounts/asterias/token", {"spec": {}})
@@ -144,9 +155,17 @@ def change_values(kubernetes: Kubernetes, capfd: pytest.CaptureFixture[str]) -> 
 
 
 def live_through_changes(kubernetes: Kubernetes, count: int) -> None:
+    (kubernetes.home / "shop.toml").write_text(APPLIED)
+    kubernetes.helm(
+        *("upgrade", "asterias", CHART, "--reuse-values"),
+        f"--set-file=apply={kubernetes.home}/shop.toml",
+        "--set=extraEnv[0].name=SHOP,extraEnv[0].value=correct-horse",
+    )
+    kubernetes.mount_file()
     pods = [Pod(kubernetes, number) for number in range(count)]
     with running(pods):
         pods[0].does("asterias", "kv", "put", "cart", "apples")
+        assert "already" in pods[0].does("asterias", "apply", pods[0].variables["ASTERIAS_APPLY"])
         secret = kubernetes.secret()
         assert secret["password"] == pods[-1].does("asterias", "profile", "password")
         assert secret["ca.crt"].strip() == pods[-1].does("asterias", "profile", "authority")

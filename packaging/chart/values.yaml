@@ -36,6 +36,10 @@ settings:
   kafka-port: 9092
   s3-port: 9000
 
+# The text of a file for `asterias apply`, as from --set-file apply=shop.toml. Each pod applies it at
+# its start, and a change restarts the pods. extraEnv or extraVolumes can supply its secrets.
+apply: ""
+
 # Jobs and PostgreSQL. They need Kubernetes 1.33, and a namespace that admits privileged pods.
 postgresql:
   enabled: false

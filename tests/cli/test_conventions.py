@@ -20,7 +20,7 @@ MORE = {"kv put": "v", "topic alter": "--partitions 2", "route add": "--service 
 MORE |= {"topic reset": "--to 0", "topic trim": "--to 0", "top": "--once", "backup": "backups"}
 MORE |= {"profile save": "--profile made", "user add": "--role reader --no-password"}
 MORE |= {"keyspace set": "--evict", "user set": "--login", "backup schedule": "--off"}
-MORE |= {"site follow": "--discard --yes"}
+MORE |= {"site follow": "--discard --yes", "apply": "--export"}
 MORE |= {"mqtt bridge add": f"{HOST}:1 --topics none"}
 # These work without a node, or read local files before they ask one.
 LOCAL_FIRST = {"agent", "share", "restore", "import", "route apply", "mapreduce", "user import"}

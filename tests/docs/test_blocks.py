@@ -7,7 +7,7 @@ the pages of a row of SESSIONS, which continue each other. `-k quickstart` choos
     ```console    lines `$ ` are commands (`> ` continues one), the others what they print; a line
                   `...` stands for any lines
     ```python     a script for Debian's python3
-    ```toml, ```ini, ```text       no commands
+    ```toml, ```ini, ```text, ```yaml       no commands
 
 Any other fence is a failure. HTML comments before a fence say more:
 
@@ -67,7 +67,7 @@ SESSIONS = (
     ("README.md", "docs/guide/failover.md"),
     ("docs/operate/deploy.md", "docs/operate/scale.md", "docs/operate/recover.md"),
 )
-DATA = ("toml", "ini", "text")
+DATA = ("toml", "ini", "text", "yaml")
 TOKEN = re.compile(r"ast1\.\w+\.\w+")
 COMMENT = re.compile(r"goes on|ended|until|machine [123]")
 
@@ -98,7 +98,7 @@ case "$1" in
     queue | topic | file | mapreduce | route | call | flow) flags=(--node 127.0.0.1:%(resp)s) ;;
     run | ps | logs | kill) set -- "$1" --node 127.0.0.1:%(resp)s "${@:2}" ;;
     cron | sql) set -- "$1" "$2" --node 127.0.0.1:%(resp)s "${@:3}" ;;
-    client) flags=(--node 127.0.0.1:%(http)s) ;;
+    client | apply) flags=(--node 127.0.0.1:%(http)s) ;;
     app | user | audit) [[ "$2" == hash || "$2" == reset ]] || flags=(--node 127.0.0.1:%(http)s) ;;
 esac
 names --help "$@" && flags=()

@@ -19,7 +19,7 @@ ROUTE = re.compile(r'"(/[\w/.]*\w)", "(?:GET|POST)')
 TABLE_ROUTE = re.compile(r'\{"(/v1/[\w/]+)"')
 LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+\d?-)+(?:max|timeout)(?![\w-])")
 # These words of AMQP, of HTTP and of files only look like names of limits.
-NO_LIMITS = {"frame-max", "x-consumer-timeout", "consumer-timeout"}
+NO_LIMITS = {"frame-max", "lag-max", "x-consumer-timeout", "consumer-timeout"}
 NO_LIMITS |= {"asterias-timeout", "backoff-max", "grpc-timeout", "ngrpc-timeout"}  # also behind \n
 # Nodes of version 0.2 recognize two refusals by texts with these former names of settings.
 NO_LIMITS |= {"group-session-ms-max", "transaction-timeout-ms-max"}

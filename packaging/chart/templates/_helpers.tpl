@@ -48,6 +48,10 @@ labels:
 {{- $names := concat (list $name $long (printf "%s.svc" $long) $full) .Values.service.names -}}
 {{- $_ = set $settings "http-names" (join "," $names) -}}
 
+{{- if .Values.apply -}}
+  {{- $_ = set $settings "apply" "/run/apply/apply.toml" -}}
+{{- end -}}
+
 {{- if and (.Values.proxy).enabled (not (get $settings "proxy-port")) -}}
   {{- $_ = set $settings "proxy-port" 8000 -}}
 {{- end -}}

@@ -5,6 +5,8 @@
   {{- if eq (clean .mountPath) "/var/tmp" }}{{ $addsScratch = false }}{{ end -}}
 {{- end -}}
 {{- $tag := printf "%s%s" .Chart.AppVersion (ternary "-postgresql" "" $hasJobs) -}}
+{{- $annotations := deepCopy (.Values.podAnnotations | default dict) -}}
+{{- with .Values.apply }}{{ $_ := set $annotations "asterias/apply" (sha256sum .) }}{{ end -}}
 {{- include "asterias.checkSize" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -30,7 +32,7 @@ spec:
         {{- range $label, $value := .Values.podLabels }}
         {{ quote $label }}: {{ quote $value }}
         {{- end }}
-      annotations: {{ toJson .Values.podAnnotations }}
+      annotations: {{ toJson $annotations }}
     spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false
@@ -112,6 +114,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/asterias}
             - {name: tmp, mountPath: /tmp}
+            {{- if .Values.apply }}
+            - {name: apply, mountPath: /run/apply, readOnly: true}
+            {{- end }}
             {{- if $addsScratch }}
             - {name: var-tmp, mountPath: /var/tmp}
             {{- end }}
@@ -120,6 +125,9 @@ spec:
             {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
+        {{- if .Values.apply }}
+        - {name: apply, secret: {secretName: {{ $name }}-apply}}
+        {{- end }}
         {{- if $addsScratch }}
         - {{ toJson (merge (dict "name" "var-tmp") (.Values.storage.scratch | default (dict "emptyDir" dict))) }}
         {{- end }}

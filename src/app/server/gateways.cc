@@ -77,9 +77,12 @@ edge_job::Options job_options(const config::Settings& settings, const std::strin
          .directories = settings.data + "/programs",
          .allowed = edge_job::read_paths(options.paths).value(),
          .hidden = {settings.data, settings_file, settings.tls_key, settings.aclfile,
-                    settings.audit_file, settings.access_log, settings.master_key_file},
+                    settings.audit_file, settings.access_log, settings.master_key_file,
+                    settings.apply},
          .marks = {"identity/lock", "asterias-backups"},
-         .published = settings.tls_cert.empty() ? KeyFiles(settings.data).public_folder() : ""}));
+         .published = settings.tls_cert.empty() ? KeyFiles(settings.data).public_folder() : "",
+         .first_port = settings.jobs_first_port,
+         .port_count = settings.jobs_port_count}));
     return options;
 }
 

@@ -91,10 +91,12 @@ port::Task<std::string> status_text(AdminTarget target) {
     co_return std::move(*reply).text();
 }
 
-port::Task<std::vector<edge_http::Check>> checks(port::Task<std::vector<node::Check>> asked) {
+port::Task<std::vector<edge_http::Check>> checks(port::Task<std::vector<node::Check>> asked,
+                                                 std::string unapplied = "") {
     std::vector<edge_http::Check> told;
     for (auto& check : co_await std::move(asked))
         told.push_back({std::move(check.name), std::move(check.trouble)});
+    if (!unapplied.empty()) told.push_back({"apply", std::move(unapplied)});
     co_return told;
 }
 
@@ -128,6 +130,7 @@ port::Task<edge_http::Response> why_metrics(node::Diagnoser& diagnoser) {
 
 void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
                          edge::Guard& guard, const Gateways& gateways,
+                         std::function<std::string()> unapplied,
                          std::function<std::string()> metrics) {
     node::ClusterAccess& access = node.cluster().access();
     AdminTarget target{node.cluster(), access, running, guard, node.backups()};
@@ -136,13 +139,14 @@ void add_operator_routes(edge_http::Door& door, node::Node& node, const config::
     target.clients_need_tls = [&gateways] { return gateways.clients_need_tls(); };
     door.add(edge_site::link_route(node.site()));
     const auto catch_up = std::make_shared<node::CatchUp>();
-    add_pages(door,
-              {.metrics = std::move(metrics),
-               .status = [target] { return status_text(target); },
-               .live = [&access] { return checks(node::check_live(access)); },
-               .ready = [&access] { return checks(node::check_ready(access)); },
-               .node_ready = [&access,
-                              catch_up] { return checks(node::check_node(access, *catch_up)); }});
+    add_pages(door, {.metrics = std::move(metrics),
+                     .status = [target] { return status_text(target); },
+                     .live = [&access] { return checks(node::check_live(access)); },
+                     .ready = [&access] { return checks(node::check_ready(access)); },
+                     .node_ready =
+                         [&access, catch_up, unapplied = std::move(unapplied)] {
+                             return checks(node::check_node(access, *catch_up), unapplied());
+                         }});
     door.add({"/metrics/why", "GET", Rule::Operator,
               [&node](Request&) { return why_metrics(node.cluster().diagnoser()); }});
     for (const node::Feature& feature : access.features().all)

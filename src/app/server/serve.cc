@@ -23,6 +23,7 @@
 #include "app/server/protection.h"
 #include "app/server/restart.h"
 #include "app/server/routes.h"
+#include "app/server/start_file/applier.h"
 #include "app/server/users/guard.h"
 #include "app/server/users/keeper.h"
 #include "client/console/log_sink.h"
@@ -239,6 +240,7 @@ private:
         node_->cluster().repairs().tune(take_repair_options());
         log_.info("SIGHUP: " + std::to_string(running_.settings.users.size()) + " users" +
                   (tls_ ? ", certificate and key" : ""));
+        if (applier_) applier_->start();
         certificate_loaded();
     }
 
@@ -305,7 +307,13 @@ private:
                                           [this] { gateways_->review_users(); }, log_});
         co_await keeper_->start();
         serving_ = true;
+        if (!options_.apply.empty()) {
+            applier_.emplace(Applier::ApplierParts{node_->cluster().access(), running_.settings,
+                                                   *gateways_, guard_, log_.named("apply")});
+            node_->cluster().diagnoser().add_source([this] { return applier_->findings(); });
+        }
         open_doors(shard);
+        if (applier_ && result_ == kDone) applier_->start();
     }
 
     // The engine counts for itself; on shard 0, where the page is made.
@@ -343,7 +351,8 @@ private:
             log_.warn(
                 "keyspaces can be changed and dropped over HTTP without a user; "
                 "to prevent that, set http-open");
-        add_operator_routes(http, *node_, running_, guard_, *gateways_, [this] {
+        const auto unapplied = [this] { return applier_ ? applier_->trouble() : ""; };
+        add_operator_routes(http, *node_, running_, guard_, *gateways_, unapplied, [this] {
             count_cache();
             return registry_.print() + gateways_->limit_metrics() +
                    process_metrics(node_->cluster().access().options().directory);
@@ -369,6 +378,7 @@ private:
         log_.info("stopping");
         node_->give_up_orders();
         guard_.stop_logins();
+        if (applier_) co_await applier_->close();
         if (dashboard_) co_await dashboard_->close();
         co_await gateways_->close();
         if (first_routes_) co_await first_routes_->close();
@@ -454,6 +464,7 @@ private:
     std::unique_ptr<node::Node> node_;
     std::unique_ptr<Gateways> gateways_;
     std::optional<UserKeeper> keeper_;
+    std::optional<Applier> applier_;
     std::unique_ptr<dashboard::NodeDashboard> dashboard_;
     std::optional<edge_http::FirstShardRoutes> first_routes_;
     std::unique_ptr<port::Scope> scope_;
@@ -477,6 +488,11 @@ static int serve_once(const ConfigOptions& given) {
     const config::Loaded loaded = configure(given);
     if (!loaded.problems.empty()) return tell_problems("serve", loaded);
     const config::Settings& options = loaded.settings;
+    if (const auto valid = check_start_file(options); !valid) {
+        std::fprintf(stderr, "asterias serve: the setting apply cannot be used.\n%s",
+                     valid.error().context.c_str());
+        return kUsage;
+    }
     if (options.join.empty() && is_empty(options.data)) {
         std::fprintf(stderr, "asterias serve: %s\n", node::nobody_lives_in(options.data).c_str());
         return kRefused;

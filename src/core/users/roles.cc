@@ -81,9 +81,12 @@ StoredUsers all_users(const Table& table, const UserMap& configured) {
     StoredUsers all = table.users;
     for (const auto& [name, user] : configured)
         if (!all.contains(name)) all[name] = user;
+    // The settings file has no tokens. A user with one is the node's own, and closes nothing.
+    const bool has_file_users =
+        std::ranges::any_of(configured, [](const auto& one) { return one.second.tokens.empty(); });
     if (!all.contains(kDefault))
-        all[kDefault] = guest_user(configured.empty() ? table.guests : Guests::Nothing);
-    if (!configured.empty()) all[kDefault].no_password = false;
+        all[kDefault] = guest_user(has_file_users ? Guests::Nothing : table.guests);
+    if (has_file_users) all[kDefault].no_password = false;
     return all;
 }
 

@@ -44,8 +44,9 @@ struct Policy {
     std::vector<std::string> marks{};
     // If this folder exists, programs with a lasting directory see it as /run/asterias.
     std::string published{};
+    uint64_t first_port = 0, port_count = 0;  // without a first port, the kernel chooses
 
-    WIRE_FIELDS(user, nice, directories, allowed, hidden, marks, published)
+    WIRE_FIELDS(user, nice, directories, allowed, hidden, marks, published, first_port, port_count)
 };
 
 // A port::Launch under a policy.

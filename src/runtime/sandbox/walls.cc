@@ -10,6 +10,7 @@
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <climits>
@@ -178,6 +179,30 @@ Result<std::vector<uint16_t>> free_ports(size_t count) {
     return ports;
 }
 
+// A program binds its port later, so the worker holds an abstract socket with that port's name.
+// The search begins at random, so that a new program rarely gets the clients of an ended one.
+Result<> claim_ports(const Plan& plan, Walls& walls) {
+    const uint64_t first = plan.policy.first_port, start = ::arc4random();
+    const uint64_t count = std::min(plan.policy.port_count, UINT16_MAX + 1 - first);
+    for (uint64_t i = 0; i < count && walls.ports.size() < plan.ports; ++i) {
+        const auto port = static_cast<uint16_t>(first + (start + i) % count);
+        const runtime::SocketAddress address = *runtime::numeric_address({"*", port});
+        sockaddr_un name{.sun_family = AF_UNIX};
+        std::ranges::copy("asterias-port-" + std::to_string(port), &name.sun_path[1]);
+        Fd claim(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+        const Fd trial(::socket(address.family(), SOCK_STREAM, 0));
+        if (::bind(claim.get(), reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0 ||
+            ::bind(trial.get(), address.get(), address.size) != 0)
+            continue;
+        walls.ports.push_back(port);
+        walls.port_claims.push_back(std::move(claim));
+    }
+    if (walls.ports.size() == plan.ports) return {};
+    return fail(Errc::Limit, "too few of the ports " + std::to_string(first) + " to " +
+                                 std::to_string(first + count - 1) +
+                                 " are free; raise jobs-ports-count");
+}
+
 void add(Walls& walls, std::initializer_list<std::string> words) {
     walls.arguments.insert(walls.arguments.end(), words);
 }
@@ -250,7 +275,11 @@ Result<Fd> file_with(std::string_view content) {
 }
 
 Result<Walls> prepare_walls(const Plan& plan) {
-    Walls walls{.ports = TRY(free_ports(plan.ports))};
+    Walls walls;
+    if (plan.policy.first_port == 0)
+        walls.ports = TRY(free_ports(plan.ports));
+    else
+        TRY(claim_ports(plan, walls));
     const auto account = TRY(account_of(plan.policy.user));
     const std::vector<fs::path> hidden = private_paths(plan.policy);
     std::vector<Mount> mounts;

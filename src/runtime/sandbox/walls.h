@@ -16,6 +16,7 @@ struct Walls {
     std::vector<runtime::Fd> files{};      // that the arguments name
     runtime::Fd directory{}, lock{};       // of the directory that lasts
     std::vector<uint16_t> ports{};
+    std::vector<runtime::Fd> port_claims{};
 };
 
 // A worker that is root has become the user of the policy afterwards. An error names its way out.

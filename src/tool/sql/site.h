@@ -50,6 +50,7 @@ public:
         std::string host;                  // for the connection string, or empty for the first node
         std::function<void()> on_created;  // the new server has a primary; may be null
         std::string printed{};             // the text of print()
+        std::string password{};            // or empty to draw one
     };
     Application* application = nullptr;
 

@@ -30,7 +30,7 @@ SqlOutcome<std::string> run_for_application(Operation& operation, const Options&
                                             const app::Caller& caller, const std::string& host,
                                             std::function<void()> on_created) {
     Site site(TRY(app::JobClient::make(options.access, caller)), caller);
-    Site::Application application{host, std::move(on_created)};
+    Site::Application application{host, std::move(on_created), "", options.password};
     site.application = &application;
     TRY(operation(site, options));
     return application.printed.substr(0, application.printed.find('\n'));

@@ -34,6 +34,7 @@ struct Options {
     std::string source;            // for import, as are the rest
     bool finishes = false, cancels = false, keeps_schema = false, compares = false;
     std::vector<std::string> excluded_schemas, excluded_extensions;
+    std::string password;  // for run_for_application(), or empty to draw one
 };
 
 class Site;

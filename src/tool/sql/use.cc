@@ -162,7 +162,9 @@ SqlOutcome<> list(Site& site, const Options& options) {
 SqlOutcome<> issue_password(Site& site, const Server& server, const std::string& database,
                             const std::string& driver, const std::string& role) {
     const std::vector<Node> nodes = TRY(nodes_with_port(site));
-    const Password password = new_password();
+    Password password = new_password();
+    if (site.application && !site.application->password.empty())
+        password.text = site.application->password;
     TRY(site.order(server.name, json::Object()
                                     .add("verb", role.empty() ? "database" : "role_password")
                                     .add("role", role)

@@ -466,6 +466,34 @@ Operation key_operation() {
         run_key);
 }
 
+AdminReply compare_key(const AdminTarget& target, const Arguments& arguments) {
+    const edge::AccountPtr account =
+        target.guard.directory()->find(CO_TRY(arguments.required("name")));
+    if (!account) co_return fail(Errc::NotFound, "there is no such user");
+    json::Array keys;
+    bool matches = false;
+    for (const users::Token& key : account->user.tokens) {
+        if (!key.is_access_key() || key.expires != 0) continue;
+        keys.add(users::shown_id(key));
+        matches |=
+            users::shown_id(key) == arguments.text("id") &&
+            runtime::sha256_digits(key.digest) == runtime::sha256_digits(arguments.text("secret"));
+    }
+    co_return json::Object().add("keys", keys).add("matches", matches);
+}
+
+// It counts as a change, so that only a user who could replace the secret may test it.
+Operation compare_operation() {
+    return {.name = "compare",
+            .help = "List a user's access keys that do not expire, and compare the secret of one",
+            .changes = true,
+            .http_only = true,
+            .parameters = {name_parameter(),
+                           {.name = "id", .help = "ID of the access key"},
+                           {.name = "secret", .help = "The secret to compare", .secret = true}},
+            .handler = compare_key};
+}
+
 Operation list_operation() {
     return {.name = "list",
             .help = "List the users and roles, and Kafka's ACLs and quotas",
@@ -580,7 +608,7 @@ AdminCommand user_command() {
                         {name_parameter("Name of the role"),
                          rules_parameter("Rules of the role for commands, keys and channels"),
                          {.name = "remove", .type = Type::Flag, .help = "Remove the role"}}),
-            quota_operation(), end_sessions_operation(), import_operation()}};
+            quota_operation(), end_sessions_operation(), import_operation(), compare_operation()}};
 }
 
 }  // namespace asterias::app

@@ -9,6 +9,7 @@
 
 #include "app/server/limits.def"
 #include "app/server/users/keeper.h"
+#include "edge/shared/users/logins.h"
 #include "edge/shared/users/sealed.h"
 #include "proto/http/request.h"
 
@@ -171,11 +172,29 @@ void Guard::take(users::Table stored) {
     publish(std::move(stored));
 }
 
+std::string Guard::admit_applier() {
+    const std::string id = random_digits(edge::kTokenIdDigits);
+    std::string token = "ast_" + id + "_" + random_digits(edge::kTokenSecretDigits);
+    set_applier(
+        users::User{.enabled = true, .tokens = {{id, digest(token)}}, .roles = {{"admin"}}});
+    return token;
+}
+
+void Guard::set_applier(std::optional<users::User> user) {
+    const std::lock_guard lock(take_mutex_);
+    applier_ = std::move(user);
+    users::Table stored = directory_->table();
+    stored.users = sealed_;
+    publish(std::move(stored));
+}
+
 // Both change under one lock, so a login is never looked up in an older directory.
 void Guard::publish(users::Table stored) {
     stored_users_.set(std::ssize(stored.users));
     stored.users = unsealed(stored.users);
-    auto next = std::make_shared<edge::Directory>(std::move(stored), configured_, directory_.get());
+    users::UserMap own = configured_;
+    if (applier_) own[kApplier] = *applier_;
+    auto next = std::make_shared<edge::Directory>(std::move(stored), own, directory_.get());
     runtime::Users::Lists lists;
     const edge::DirectoryPtr earlier = directory_;  // so that it is not freed under the lock
     const users::SharedMap<edge::AccountPtr> none;

@@ -1,5 +1,6 @@
 """Starts the image's own scripts as an engine would: with its variables, without root, and in a
 network of their own. The programs are those of this machine. Needs the marker `namespaces`."""
+import json
 import os
 import pathlib
 import re
@@ -27,6 +28,11 @@ def instructions(target: str) -> str:
     """Returns the text of the Containerfile's stages up to `target`."""
     text = (ROOT / "packaging/Containerfile").read_text().replace("\\\n", "")
     return text[: text.index("\nFROM ", text.index(f" AS {target}\n"))]
+
+
+def words_of(instruction: str) -> list[str]:
+    lists = re.findall(rf"^{instruction} .*?(\[.*\])$", instructions("node"), re.M)
+    return list(json.loads(lists[0]))
 
 
 class Container:

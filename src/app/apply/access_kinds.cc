@@ -1,0 +1,480 @@
+// Roles, users and applications.
+#include <algorithm>
+
+#include "app/apply/cluster.h"
+#include "base/text.h"
+#include "client/console/text.h"
+#include "client/login.h"
+#include "client/reply_map.h"
+#include "core/users/application.h"
+#include "core/users/rabbitmq.h"
+#include "core/users/roles.h"
+#include "core/users/rules.h"
+#include "facet/rights/check.h"
+#include "runtime/epoll/password.h"
+#include "tool/sql/sql.h"
+
+namespace asterias::app::apply {
+namespace {
+
+// Both replies name their next page in the same way.
+Result<std::vector<json::Value>> all_rows(const Cluster& cluster, const std::string& command,
+                                          std::string_view member) {
+    std::vector<json::Value> rows;
+    std::string after;
+    do {
+        const json::Value page = TRY(cluster.get(command, {{"after", after}}));
+        rows.insert(rows.end(), page.array(member).begin(), page.array(member).end());
+        after = page.string("next");
+    } while (!after.empty());
+    return rows;
+}
+
+template <typename Target>
+Result<Target> with_text(Target target, const std::string& rules) {
+    return users::with_rules(std::move(target),
+                             TRY(users::join_selectors(users::split_rules(rules))),
+                             rights::vocabulary());
+}
+
+Result<> edit_user(const Cluster& cluster, const Values& query, const Values& secrets = {}) {
+    TRY(cluster.post("user", query, secrets));
+    return {};
+}
+
+void check_role(const Kind&, const std::string& name, Object& role, Mistakes& mistakes) {
+    passes(users::check_user_name(name), "", mistakes);
+    if (std::ranges::count(users::kBuiltInRoles, name))
+        mistakes.push_back({"", "this role is built in; choose another name"});
+    if (const auto made = with_text(users::Selectors(1), role["rules"]);
+        passes(made, "rules", mistakes))
+        role.values["rules"] = users::describe(*made);
+}
+
+Result<Objects> read_roles(const Kind&, Cluster& cluster) {
+    Objects all;
+    const json::Value reply = TRY(cluster.get("user", {{"limit", "1"}}));
+    for (const json::Value& row : reply.array("roles"))
+        all[row.string("name")] = {.values = {{"rules", row.string("rules")}},
+                                   .is_exported = !row.boolean("built_in")};
+    return all;
+}
+
+Words roles_of(const Object& user) {
+    Words roles = items_in(user["roles"]);
+    for (std::string& role : roles)
+        role = role.substr(0, role.find('~'));
+    return roles;
+}
+
+Result<> find_role_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    if (change.wanted) return {};
+    if (!change.present->is_exported) obstacles.push_back({"", "this role is built in"});
+    const Objects& wanted = cluster.wanted("user");
+    for (const auto& [name, user] : *TRY(cluster.present("user"))) {
+        const Object& after =
+            wanted.contains(name) && wanted.at(name).has("roles") ? wanted.at(name) : user;
+        if (std::ranges::count(roles_of(after), change.name) &&
+            !std::ranges::count(cluster.deleted["user"], name))
+            obstacles.push_back({"", "the user " + shown(name) + " still has this role"});
+    }
+    return {};
+}
+
+void check_secrets(const Object& object, Mistakes& mistakes) {
+    if (object["password"].size() > runtime::kPasswordBytesMax)
+        mistakes.push_back({"password", "a password has at most 1024 bytes"});
+    if (object.has("access-key") != object.has("secret-key"))
+        mistakes.push_back({"", "access-key and secret-key go together"});
+    else if (object.has("access-key"))
+        passes(users::check_given_key(object["access-key"], object["secret-key"]), "access-key",
+               mistakes);
+}
+
+// A trial login would count as an attack, and fail for a user that is turned off.
+Result<bool> has_password(Cluster& cluster, const std::string& name, const std::string& password,
+                          bool may_have_others) {
+    const resp::Value user = TRY(cluster.ask({"ACL", "GETUSER", name}));
+    const std::vector<resp::Value>& hashes = part_of(user, "passwords").items;
+    return (may_have_others || hashes.size() == 1) &&
+           std::ranges::any_of(hashes, [&](const resp::Value& text) {
+               const auto hash = runtime::parse_stored_hash(text.text.view());
+               return hash && runtime::matches(*hash, password);
+           });
+}
+
+Result<> compare_secrets(const Kind& kind, Cluster& cluster, Objects& all) {
+    for (const auto& [name, wanted] : cluster.wanted(kind.name)) {
+        if (!all.contains(name)) continue;
+        Values& values = all[name].values;
+        const bool overlaps = wanted["overlap"] == "1";
+        if (wanted.has("password") &&
+            TRY(has_password(cluster, name, wanted["password"], overlaps)))
+            values["password"] = wanted["password"];
+        if (!wanted.has("access-key")) continue;
+        const json::Value keys = TRY(
+            cluster.post("user", {{"op", "compare"}, {"name", name}, {"id", wanted["access-key"]}},
+                         {{"secret", wanted["secret-key"]}}));
+        values["access-key"] = list_of(keys.array("keys"));
+        if (overlaps) values["access-key"] = keys.boolean("matches") ? wanted["access-key"] : "";
+        if (keys.boolean("matches")) values["secret-key"] = wanted["secret-key"];
+    }
+    return {};
+}
+
+Result<> store_key(const Cluster& cluster, const Change& change) {
+    const std::string id = (*change.wanted)["access-key"];
+    if (change.changed.has("secret-key"))
+        TRY(edit_user(cluster, {{"op", "key"}, {"name", change.name}, {"id", id}},
+                      {{"secret", (*change.wanted)["secret-key"]}}));
+    for (const std::string& other : items_in(change.present ? (*change.present)["access-key"] : ""))
+        if (other != id)
+            TRY(edit_user(cluster, {{"op", "key"}, {"name", change.name}, {"revoke", other}}));
+    return {};
+}
+
+std::string with_prefix(const char* prefix, const std::string& list) {
+    return join_text(items_in(list), "",
+                     [prefix](const std::string& item) { return prefix + item; });
+}
+
+// The two keys are replaced together, so that a line that is removed takes its rights along.
+void check_rights(Object& user, Mistakes& mistakes) {
+    if (!user.has("roles") && !user.has("rules")) return;
+    if (users::split_rules(user.values["roles"]) != items_in(user["roles"]))
+        return mistakes.push_back({"roles", "a role has no space"});
+    passes(with_text(users::User(), with_prefix(" role=", user["roles"])), "roles", mistakes);
+    const auto made = with_text(users::User(), user["rules"]);
+    if (!passes(made, "rules", mistakes)) return;
+    if (*made != users::User{.selectors = made->selectors,
+                             .tags = made->tags,
+                             .permissions = made->permissions,
+                             .topic_permissions = made->topic_permissions})
+        mistakes.push_back(
+            {"rules", "rules takes only rights; logins, roles and limits have their own keys"});
+    Words rules = users::rabbitmq_rules_of(*made);
+    if (made->selectors != users::Selectors(1))
+        rules.insert(rules.begin(), users::describe(made->selectors));
+    user.values["rules"] = join_text(rules, " ");
+}
+
+void check_user(const Kind&, const std::string& name, Object& user, Mistakes& mistakes) {
+    passes(users::check_user_name(name), "", mistakes);
+    check_secrets(user, mistakes);
+    check_rights(user, mistakes);
+    if (!user.has("subjects")) return;
+    Words subjects = items_in(user["subjects"]);
+    std::ranges::transform(subjects, subjects.begin(), users::subject_word);
+    user.values["subjects"] = list_of(std::move(subjects));
+}
+
+Result<Objects> read_users(const Kind& kind, Cluster& cluster) {
+    Objects all;
+    for (const json::Value& row : TRY(all_rows(cluster, "user", "users"))) {
+        const std::string name = row.string("name"), source = row.string("source");
+        const bool is_application = (" " + row.string("rules")).contains(" database=");
+        all[name] = {
+            .values = {{"login", row.boolean("enabled") ? "1" : "0"},
+                       {"roles", list_of(row.array("roles"))},
+                       {"rules", row.string("rules")},
+                       {"subjects", list_of(row.array("subjects"))},
+                       {"connections-max", row.string("connections_max")},
+                       {"commands-per-second", row.string("commands_per_second")}},
+            .facts = {{"source", is_application ? "app" : source}},
+            .is_exported = source == "cluster" && !is_application && !name.starts_with("@sql/")};
+        if (source == "cluster" || row.number("passwords") > 0) all[name].facts["lasts"];
+    }
+    TRY(compare_secrets(kind, cluster, all));
+    return all;
+}
+
+// Returns whether the cluster has users already. The first user must be an administrator.
+Result<bool> expect_administrator(Cluster& cluster, Mistakes& obstacles) {
+    const bool has_users = std::ranges::any_of(*TRY(cluster.present("user")), [](const auto& one) {
+        return one.second.facts.contains("lasts");
+    });
+    if (!has_users && std::ranges::none_of(cluster.wanted("user"), is_administrator,
+                                           &Objects::value_type::second))
+        obstacles.push_back({"",
+                             "the cluster has no administrator; add a table such as [user.admin] "
+                             "with roles = [\"admin\"] and a password"});
+    return has_users;
+}
+
+Result<> find_user_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    const Access own = TRY(login());
+    if (cluster.wanted("app").contains(change.name) ||
+        (change.present && change.present->facts.at("source") == "app"))
+        obstacles.push_back({"", "this name belongs to app." + change.name});
+    else if (!change.wanted && (!change.present->is_exported || change.name == users::kDefault))
+        obstacles.push_back({"", "this user cannot be deleted; give it login = false instead"});
+    if (own.user == change.name && !own.password.empty() &&
+        (!change.wanted || change.changed["login"] == "0"))
+        obstacles.push_back(
+            {"login", "this command runs as that user; log in as another administrator"});
+    for (const std::string& role : roles_of(change.changed))
+        TRY(cluster.expect("role", role, "roles", obstacles));
+    TRY(expect_administrator(cluster, obstacles));
+    return {};
+}
+
+std::string limit_rules(const Object& changed) {
+    std::string rules;
+    for (const std::string key : {"connections-max", "commands-per-second"})
+        if (changed.has(key)) rules += " " + key + "=" + changed[key];
+    return rules;
+}
+
+Result<std::string> password_rules(const Object& changed) {
+    if (!changed.has("password")) return "";
+    return " resetpass #" + runtime::describe(TRY(runtime::hash_password(changed["password"])));
+}
+
+Result<> store_user(Cluster& cluster, const Change& change) {
+    const Object &wanted = *change.wanted, &changed = change.changed;
+    std::string rules = limit_rules(changed) + TRY(password_rules(changed));
+    if (!change.present || changed.has("login")) rules += changed["login"] == "0" ? " off" : " on";
+    if (changed.has("subjects"))
+        rules += " resetsubjects" + with_prefix(" subject=", wanted["subjects"]);
+    if (changed.has("roles") || changed.has("rules"))
+        rules +=
+            " resetroles clearselectors resetkeys resetchannels resetnames resetmqtt nocommands "
+            "resettags resetvhosts " +
+            wanted["rules"] + with_prefix(" role=", wanted["roles"]);
+    // A profile that has the old password belongs to this cluster, and would stop working.
+    const std::string path = uses_profile() ? login_profile_path() : profile_path("");
+    auto profile = read_profile(path);
+    const bool renews_profile = changed.has("password") && profile &&
+                                profile->user == change.name &&
+                                TRY(has_password(cluster, change.name, profile->password, true));
+    if (!rules.empty())
+        TRY(edit_user(cluster, {{"op", change.present ? "set" : "add"}, {"name", change.name}},
+                      {{"rules", rules}}));
+    const Access own = TRY(login());
+    if (own.password.empty() ? is_administrator(wanted)
+                             : own.user == change.name && changed.has("password"))
+        cluster.log_in(change.name, wanted["password"]);
+    if (renews_profile) {
+        profile->password = wanted["password"];
+        TRY(write_profile(path, *profile));
+    }
+    return store_key(cluster, change);
+}
+
+void check_app(const Kind&, const std::string& name, Object& app, Mistakes& mistakes) {
+    passes(users::check_application_name(name), "", mistakes);
+    check_secrets(app, mistakes);
+    users::User trial{.application = {.database = 1}};
+    for (const auto& [key, rule] : Values{{"names", "owns="}, {"host", "host="}})
+        for (const std::string& text : items_in(app[key]))
+            if (const auto wrong = users::apply_application_rule(trial, rule + text);
+                wrong && !wrong->empty())
+                mistakes.push_back(
+                    {key, key + " cannot have '" + shown(text) + "'. " + std::string(*wrong)});
+    if (app.has("sql-in")) app.values.emplace("sql", "1");
+}
+
+Result<Objects> read_apps(const Kind& kind, Cluster& cluster) {
+    Objects all;
+    const Objects& known = *TRY(cluster.present("user"));
+    for (const json::Value& row : TRY(all_rows(cluster, "app", "applications"))) {
+        const std::string name = row.string("name");
+        Object& app = all[name];
+        app.values = {{"quota", row.string("quota")},
+                      {"host", row.string("host")},
+                      {"script-timeout", row.string("script_timeout_ms")},
+                      {"names", list_of(row.array("names"))},
+                      {"sql", row.boolean("sql") ? "1" : "0"}};
+        for (const char* key : {"connections-max", "commands-per-second"})
+            if (known.contains(name)) app.values[key] = known.at(name)[key];
+        app.facts["content"] =
+            (row.has("error") ? "all its data" : size_text(row.number("bytes")) + " of data") +
+            (row.boolean("sql") ? ", and its PostgreSQL database" : "");
+    }
+    TRY(compare_secrets(kind, cluster, all));
+    return all;
+}
+
+sql::Options sql_options_of(const Cluster& cluster, const Change& change) {
+    sql::Options options;
+    options.access.nodes = cluster.address.describe();
+    options.name = change.name;
+    options.is_confirmed = true;
+    if (!change.wanted) return options;
+    options.server = (*change.wanted)["sql-in"];
+    options.password = (*change.wanted)["password"];
+    return options;
+}
+
+bool can_create_sql(const Cluster& cluster, const Change& change) {
+    return sql::run_for_application(sql::check_creation, sql_options_of(cluster, change),
+                                    kQuietCaller, "")
+        .has_value();
+}
+
+Values settings_of(const Object& app) {
+    Values query;
+    for (const char* key : {"quota", "host", "names"})
+        if (app.has(key))
+            query[key] = app[key].empty() ? "none" : join_text(items_in(app[key]), ",");
+    if (app.has("script-timeout")) query["script_timeout"] = app["script-timeout"] + "ms";
+    return query;
+}
+
+Result<> find_app_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    if (!change.wanted) {
+        if (!cluster.run("app", "delete", {{"name", change.name}, {"dry-run", "1"}}))
+            obstacles.push_back({"", "it cannot be deleted, for the reason above"});
+        return {};
+    }
+    const Object& wanted = *change.wanted;
+    for (const auto& [name, other] : cluster.wanted("app"))
+        if (name != change.name && other.has("password") && other["password"] == wanted["password"])
+            obstacles.push_back(
+                {"password", "app." + name + " has the same password; choose another"});
+    if (change.changed["sql"] == "1" && wanted["adopt"] != "1" &&
+        !cluster.wanted("app").contains(wanted["sql-in"]) && !can_create_sql(cluster, change))
+        obstacles.push_back({"sql",
+                             "its database cannot be created, for the reason above. If the "
+                             "database exists, add adopt = true"});
+    if (change.present || !TRY(expect_administrator(cluster, obstacles))) return {};
+    Values query = settings_of(wanted);
+    query.insert({{"op", "plan"}, {"create", change.name}, {"adopt", wanted["adopt"]}});
+    return add_obstacles(cluster.get("app", query), obstacles);
+}
+
+Result<> create_app(Cluster& cluster, const Change& change) {
+    const Object& wanted = *change.wanted;
+    Values query = settings_of(wanted);
+    query.insert({{"op", "create"},
+                  {"reached", cluster.address.host},
+                  {"name", change.name},
+                  {"adopt", wanted["adopt"]},
+                  {"key_id", wanted["access-key"]}});
+    const json::Value reply = TRY(cluster.post(
+        "app", query, {{"secret", wanted["password"]}, {"key_secret", wanted["secret-key"]}}));
+    // A secret of the file is never printed.
+    const std::vector<json::Value>& items = reply["variables"].items;
+    for (size_t i = 0; i + 1 < items.size(); i += 2) {
+        const std::string variable = items[i].text.str();
+        const bool is_of_s3 = variable.starts_with("AWS_") || variable.starts_with("S3_");
+        if (!wanted.has(is_of_s3 ? "secret-key" : "password"))
+            cluster.variables[change.name][variable] = items[i + 1].text.str();
+    }
+    return {};
+}
+
+// The password of PostgreSQL cannot be compared. So it is stored before the value that is compared.
+Result<> store_sql(Cluster& cluster, const Change& change) {
+    const Object &wanted = *change.wanted, &changed = change.changed;
+    const bool keeps = change.present && (*change.present)["sql"] == "1" && !changed.has("sql");
+    if (changed["sql"] != "1" && !(keeps && changed.has("password"))) return {};
+    const bool exists = keeps || (wanted["adopt"] == "1" && !can_create_sql(cluster, change));
+    const auto url =
+        sql::run_for_application(exists ? sql::reset_password : sql::create,
+                                 sql_options_of(cluster, change), kQuietCaller, wanted["host"]);
+    if (!url) return failure_of(url.error());
+    if (!wanted.has("password")) cluster.variables[change.name]["DATABASE_URL"] = *url;
+    return {};
+}
+
+// This operation checks that no other application has the password. It always adds a key, too.
+Result<> add_password(const Cluster& cluster, const Change& change) {
+    const std::string id = "unused-" + runtime::random_digits(16);
+    TRY(cluster.post(
+        "app", {{"op", "password"}, {"name", change.name}, {"overlap", "1"}, {"key_id", id}},
+        {{"secret", change.changed["password"]}, {"key_secret", runtime::random_digits(40)}}));
+    return edit_user(cluster, {{"op", "key"}, {"name", change.name}, {"revoke", id}});
+}
+
+Result<> store_app(Cluster& cluster, const Change& change) {
+    const Object &wanted = *change.wanted, &changed = change.changed;
+    TRY(change.present ? store_key(cluster, change) : create_app(cluster, change));
+    TRY(store_sql(cluster, change));
+    if (changed.has("sql"))
+        TRY(cluster.post("app", {{"op", "set"}, {"name", change.name}, {"sql", changed["sql"]}}));
+    std::string rules = limit_rules(changed);
+    if (change.present && changed.has("password")) {
+        TRY(add_password(cluster, change));
+        if (wanted["overlap"] != "1") rules += TRY(password_rules(changed));
+    }
+    if (!rules.empty())
+        TRY(edit_user(cluster, {{"op", "set"}, {"name", change.name}}, {{"rules", rules}}));
+    Values query = settings_of(changed);
+    if (!change.present || query.empty()) return {};
+    query.insert({{"op", "set"}, {"name", change.name}, {"adopt", wanted["adopt"]}});
+    TRY(cluster.post("app", query));
+    return {};
+}
+
+std::vector<Field> with_login(std::vector<Field> fields, const char* connections) {
+    fields.insert(fields.end(), {{"password", Type::Secret},
+                                 {"access-key"},
+                                 {"secret-key", Type::Secret},
+                                 {"connections-max", Type::Count, connections},
+                                 {"commands-per-second", Type::Count, "0"}});
+    return fields;
+}
+
+}  // namespace
+
+bool is_administrator(const Object& user) {
+    return user.has("password") && user["login"] != "0" &&
+           std::ranges::count(roles_of(user), "admin") > 0;
+}
+
+Kind role_kind() {
+    return {.name = "role",
+            .fields = {{"rules"}},
+            .check = check_role,
+            .read = read_roles,
+            .find_obstacles = find_role_obstacles,
+            .store =
+                [](Cluster& cluster, const Change& change) {
+                    return edit_user(cluster, {{"op", "role"}, {"name", change.name}},
+                                     change.wanted->values);
+                },
+            .remove =
+                [](Cluster& cluster, const Change& change) {
+                    return edit_user(cluster,
+                                     {{"op", "role"}, {"name", change.name}, {"remove", "1"}});
+                }};
+}
+
+Kind user_kind() {
+    return {.name = "user",
+            .fields = with_login({{"roles", Type::List},
+                                  {"rules"},
+                                  {"login", Type::Flag, "1"},
+                                  {"subjects", Type::List}},
+                                 "0"),
+            .check = check_user,
+            .read = read_users,
+            .find_obstacles = find_user_obstacles,
+            .store = store_user,
+            .remove = [](Cluster& cluster, const Change& change) {
+                return edit_user(cluster, {{"op", "remove"}, {"name", change.name}});
+            }};
+}
+
+Kind app_kind() {
+    return {.name = "app",
+            .fields = with_login({{"quota", Type::Size, "0"},
+                                  {"host"},
+                                  {"names", Type::List},
+                                  {"script-timeout", Type::Time, "0"},
+                                  {"overlap", Type::Flag, "0", Use::Hint},
+                                  {"sql", Type::Flag, "0"},
+                                  {"sql-in", Type::Text, "", Use::Hint},
+                                  {"adopt", Type::Flag, "0", Use::Hint}},
+                                 "1000"),
+            .check = check_app,
+            .read = read_apps,
+            .find_obstacles = find_app_obstacles,
+            .store = store_app,
+            .remove = [](Cluster& cluster, const Change& change) {
+                return cluster.run("app", "delete", {{"name", change.name}, {"yes", "1"}});
+            }};
+}
+
+}  // namespace asterias::app::apply

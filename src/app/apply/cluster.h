@@ -1,0 +1,60 @@
+// app/apply/cluster.h: the cluster as asterias apply reads and changes it.
+// Errors: as in client/link.h. Threading: one thread.
+#pragma once
+
+#include "app/apply/kinds.h"
+#include "client/link.h"
+
+namespace asterias::app::apply {
+
+class Cluster {
+public:
+    // `file` outlives this object.
+    Cluster(const port::Address& http, const State& file, bool is_export);
+
+    const Objects& wanted(const std::string& kind) const;
+    // Reads the kind once. The objects stay valid until forget().
+    Result<const Objects*> present(const std::string& kind);
+    void forget() { present_.clear(); }
+    // Returns false if the name of the object is all that this run needs.
+    bool needs_details(const Kind& kind, const std::string& name) const;
+    // Adds an obstacle for `field`, unless the object exists after this run.
+    Result<> expect(const std::string& kind, const std::string& name, const std::string& field,
+                    Mistakes& obstacles);
+
+    Result<resp::Value> ask(Words command);
+    Result<> tell(Words command);
+    Result<std::vector<resp::Value>> list(Words command, std::string_view cursor = "name");
+    // These two use /v1/admin/COMMAND. The secrets go into the body.
+    Result<json::Value> get(const std::string& command, const Values& query = {}) const;
+    Result<json::Value> post(const std::string& command, const Values& query,
+                             const Values& secrets = {}) const;
+    // Runs `asterias COMMAND OPERATION`, which waits until its change is done.
+    Result<> run(const std::string& command, const std::string& operation,
+                 const Values& options) const;
+    void log_in(const std::string& user, const std::string& password);
+
+    const port::Address address;
+    std::map<std::string, Words> deleted;     // the names that --delete gives, by their kinds
+    std::map<std::string, Values> variables;  // of the applications whose secrets were drawn
+
+private:
+    const State& file_;
+    const bool is_export_;
+    State present_;
+    std::optional<RetryingLink> link_;
+};
+
+template <typename Request>
+Result<> send_name(Cluster& cluster, const Change& change) {
+    return cluster.tell(Request{change.name});
+}
+
+// Adds the obstacles in the reply to a check, or the refusal of that check.
+Result<> add_obstacles(const Result<json::Value>& reply, Mistakes& obstacles);
+
+inline constexpr Caller kQuietCaller{"apply", "--node", false};
+// For a part of the program that has printed its reason, and returned this exit code.
+std::unexpected<Error> failure_of(int exit_code);
+
+}  // namespace asterias::app::apply

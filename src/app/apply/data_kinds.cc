@@ -1,0 +1,384 @@
+// Keyspaces, buckets, topics, the rules of the proxy, and the schedule of backups.
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+
+#include "app/apply/cluster.h"
+#include "base/ascii.h"
+#include "client/console/text.h"
+#include "client/reply_map.h"
+#include "core/catalogue/catalogue.h"
+#include "core/catalogue/partitions.h"
+#include "core/dial/words.h"
+#include "facet/file/calls.h"
+#include "facet/file_commands/api.h"
+#include "facet/route/api.h"
+#include "facet/route/requests.h"
+#include "facet/route/rules.h"
+#include "facet/topic/settings.h"
+#include "facet/topic_commands/api.h"
+#include "proto/policy/policy.h"
+#include "wire/json/document.h"
+
+namespace asterias::app::apply {
+namespace {
+
+uint64_t number_in(const Object& object, const std::string& field) {
+    return to_number(object[field]).value_or(0);
+}
+
+void check_range(const Object& object, const std::string& field, uint64_t most,
+                 Mistakes& mistakes) {
+    const uint64_t number = number_in(object, field);
+    if (object.has(field) && object[field] != "auto" && (number == 0 || number > most))
+        mistakes.push_back({field, field + " takes a number from 1 to " + std::to_string(most)});
+}
+
+// Returns the changed values as options of the command line.
+Values options_of(const Change& change) {
+    Values options = change.changed.values;
+    for (auto& [key, value] : options)
+        if (change.kind->field(key).type == Type::Time) value += "ms";
+    return options;
+}
+
+void check_keyspace(const Kind&, const std::string& name, Object& keyspace, Mistakes& mistakes) {
+    if (name != "default") passes(catalogue::check_name(name), "", mistakes);
+    check_range(keyspace, "copies", catalogue::kCopiesMax, mistakes);
+    check_range(keyspace, "partitions", catalogue::kPartitionsMax, mistakes);
+    if (!keyspace.has("consistency") || keyspace["consistency"] == "default") return;
+    if (const auto words = dial::parse_words(keyspace["consistency"]);
+        passes(words, "consistency", mistakes))
+        keyspace.values["consistency"] = dial::text_of(words->choice);
+}
+
+Result<Objects> read_keyspaces(const Kind& kind, Cluster& cluster) {
+    Objects all;
+    const json::Value reply = TRY(cluster.get("keyspace"));
+    for (const json::Value& row : reply.array("keyspaces")) {
+        if (row.string("name").starts_with('@')) continue;
+        Object& object = all[row.string("name")];
+        for (const Field& field : kind.fields) {
+            std::string member = field.name + (field.type == Type::Time ? "_ms" : "");
+            std::ranges::replace(member, '-', '_');
+            if (row.has(member)) object.values[field.name] = row.string(member);
+        }
+        object.values["evict"] = row.boolean("evict") ? "1" : "0";
+        if (!row.boolean("copies_chosen")) object.values["copies"] = "auto";
+        if (row.boolean("partitions_auto")) object.values["partitions"] = "auto";
+        object.facts["content"] = "all its keys";
+    }
+    return all;
+}
+
+Result<> find_keyspace_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    if (!change.wanted) {
+        const auto plan = cluster.post(
+            "keyspace", {{"op", "check"}, {"of", "drop"}, {"name", change.name}, {"force", "1"}});
+        return add_obstacles(plan, obstacles);
+    }
+    const std::string mode = (change.present ? *change.present : *change.wanted)["mode"];
+    for (const auto& [field, needed] :
+         Values{{"conflicts", "ap"}, {"unsynced-max", "ap"}, {"lag-max", "async"}})
+        if (change.changed.has(field) && mode != needed)
+            obstacles.push_back({field, field + " needs the mode " + needed});
+    return {};
+}
+
+Result<> store_keyspace(Cluster& cluster, const Change& change) {
+    Values options = options_of(change);
+    if (!change.present) {
+        Values first{{"name", change.name}, {"move", (*change.wanted)["move"]}};
+        if (change.changed["copies"] == "auto") options.erase("copies");
+        for (const char* key : {"mode", "copies", "partitions", "consistency", "conflicts"})
+            first.insert(options.extract(key));
+        TRY(cluster.run("keyspace", "create", first));
+    }
+    if (options.empty()) return {};
+    options["name"] = change.name;
+    return cluster.run("keyspace", "set", options);
+}
+
+std::string public_policy(const std::string& bucket, const Words& patterns) {
+    if (patterns.empty()) return "{}";
+    const auto statement_of = [&](const std::string& pattern) {
+        return json::Object()
+            .add("Action", "s3:GetObject")
+            .add("Effect", "Allow")
+            .add("Principal", "*")
+            .add("Resource", "arn:aws:s3:::" + bucket + "/" + pattern);
+    };
+    return json::Object()
+        .add("Statement", json::Array::of(patterns, statement_of))
+        .add("Version", "2012-10-17")
+        .text();
+}
+
+void check_bucket(const Kind&, const std::string& name, Object& bucket, Mistakes& mistakes) {
+    if (!file::is_bucket_name(name))
+        return mistakes.push_back(
+            {"", "a name has 3 to 63 lower-case letters, digits, dots and hyphens"});
+    if (const auto open = bucket.values.extract("public"))
+        if (!bucket.values.emplace("policy", public_policy(name, items_in(open.mapped()))).second)
+            mistakes.push_back({"public", "give either public or policy"});
+    if (!bucket.has("policy") || bucket["policy"] == "{}") return;
+    if (const auto parsed = policy::Policy::parse(bucket["policy"]);
+        passes(parsed, "policy", mistakes))
+        passes(parsed->check_resources(name), "policy", mistakes);
+}
+
+Result<Objects> read_buckets(const Kind& kind, Cluster& cluster) {
+    Objects all;
+    for (const resp::Value& item : TRY(cluster.list(api::FileBuckets{}))) {
+        const auto row = kv::from_reply<api::BucketRow>(item);
+        Object& object = all[row.name];
+        object.values["versioning"] = row.versioning;
+        if (const uint64_t count = row.files + row.old_versions + row.delete_markers)
+            object.facts["content"] = count_text(count, "file");
+        if (!cluster.needs_details(kind, row.name)) continue;
+        const Bytes text = TRY(cluster.ask(api::FilePolicy{row.name})).text;
+        object.values["policy"] = text.empty() ? "{}" : sorted_json(TRY(json::parse(text)));
+    }
+    return all;
+}
+
+Result<> find_bucket_obstacles(Cluster&, const Change& change, Mistakes& obstacles) {
+    if (!change.wanted && change.present->facts.contains("content"))
+        obstacles.push_back(
+            {"",
+             "it is not empty; first run asterias file rm --recursive --versions " + change.name});
+    if (change.present && change.changed["versioning"] == "off")
+        obstacles.push_back(
+            {"versioning", "versioning cannot be off again, but it can be suspended"});
+    return {};
+}
+
+Result<> store_bucket(Cluster& cluster, const Change& change) {
+    const Object& changed = change.changed;
+    if (!change.present) TRY(cluster.tell(api::FileCreate{change.name}));
+    if (changed.has("versioning") && changed["versioning"] != "off")
+        TRY(cluster.tell(api::FileVersioning{change.name, changed["versioning"]}));
+    if (!changed.has("policy")) return {};
+    return cluster.tell(
+        api::FilePolicy{change.name, changed["policy"] == "{}" ? "" : changed["policy"]});
+}
+
+bool is_kafka_setting(const std::string& key) {
+    return key != "partitions" && key != "from-keyspace";
+}
+
+void check_topic(const Kind&, const std::string& name, Object& object, Mistakes& mistakes) {
+    passes(topic::check_name(name), "", mistakes);
+    check_range(object, "partitions", topic::kTopicPartitionsMax, mistakes);
+    topic::Settings settings;
+    for (auto& [key, value] : object.values)
+        if (is_kafka_setting(key) && passes(topic::set(settings, key, value), key, mistakes))
+            value = topic::value_of(settings, key);
+    passes(topic::check_together(settings), "", mistakes);
+}
+
+Result<Objects> read_topics(const Kind& kind, Cluster& cluster) {
+    Objects all;
+    for (const resp::Value& item : TRY(cluster.list(api::TopicList{}))) {
+        const auto row = kv::from_reply<api::TopicRow>(item);
+        Object& object = all[row.name];
+        object.values = {{"partitions", std::to_string(row.partitions)},
+                         {"from-keyspace", row.keyspace.value_or("")}};
+        object.facts["content"] = count_text(static_cast<uint64_t>(row.records), "record");
+        if (!cluster.needs_details(kind, row.name)) continue;
+        const resp::Value details = TRY(cluster.ask(api::TopicInfo{row.name}));
+        for (const topic::SettingRow& setting : topic::setting_rows()) {
+            const resp::Value& value = part_of(part_of(details, "settings"), setting.name);
+            object.values.emplace(setting.name,
+                                  value.is_null() ? setting.default_value : value.text.view());
+        }
+    }
+    return all;
+}
+
+Result<> find_topic_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    if (change.present && change.changed.has("partitions") &&
+        number_in(change.changed, "partitions") < number_in(*change.present, "partitions"))
+        obstacles.push_back({"partitions", "it has " + (*change.present)["partitions"] +
+                                               " partitions, and that number can only grow"});
+    if (change.changed["from-keyspace"].empty()) return {};
+    return cluster.expect("keyspace", change.changed["from-keyspace"], "from-keyspace", obstacles);
+}
+
+Result<> store_topic(Cluster& cluster, const Change& change) {
+    Words words =
+        change.present ? Words(api::TopicAlter{change.name}) : Words(api::TopicCreate{change.name});
+    for (const auto& [key, value] : change.changed.values)
+        if (is_kafka_setting(key))
+            words.insert(words.end(), {"SET", key, value});
+        else if (!value.empty())
+            words.insert(words.end(), {key == "partitions" ? "PARTITIONS" : "KEYSPACE", value});
+    return cluster.tell(std::move(words));
+}
+
+std::string rule_of(const Object& object) {
+    json::Object rule;
+    for (const auto& [key, value] : object.values)
+        rule.add(key, json::Raw{value});
+    return std::move(rule).text();
+}
+
+void check_rule(const Kind& kind, const std::string& name, Object& object, Mistakes& mistakes) {
+    const std::string rule = rule_of(object);
+    if (rule.size() > route::kRuleBytesMax)
+        return mistakes.push_back({"", "a rule has at most 64 KiB (proxy-rule-bytes-max)"});
+    if (auto found =
+            route::check(route::kind_of(kind.name).value(), name, json::parse_or_null(rule)))
+        mistakes.push_back({found->pointer.erase(0, 1), found->what});
+}
+
+Result<Objects> read_rules(const Kind& kind, Cluster& cluster) {
+    Objects all;
+    for (std::string after;;) {
+        const resp::Value page = TRY(cluster.ask(api::ProxyList{kind.name, after}));
+        if (page.items.empty()) return all;
+        for (const resp::Value& one : page.items) {
+            Object& object = all[after = one.items.at(0).text.str()];
+            const json::Value rule = TRY(json::parse(one.items.at(1).text));
+            for (size_t i = 0; i + 1 < rule.items.size(); i += 2)
+                if (rule.items[i + 1].kind != json::Value::Kind::Null)
+                    object.values[rule.items[i].text.str()] = json::document_of(rule.items[i + 1]);
+        }
+    }
+}
+
+void check_backup(const Kind&, const std::string&, Object& backup, Mistakes& mistakes) {
+    std::string& store = backup.values["store"];
+    if (store.starts_with('/'))
+        store = std::filesystem::path(store).lexically_normal();
+    else if (!store.starts_with("rclone:"))
+        mistakes.push_back({"store", "store takes an absolute path, or rclone:REMOTE:PATH"});
+    while (store.size() > 1 && store.ends_with('/') && !store.ends_with(":/"))
+        store.pop_back();
+    for (const std::string field : {"every", "keep"})
+        if (backup.has(field) && number_in(backup, field) < 1000)
+            mistakes.push_back({field, field + " takes at least 1s"});
+    if (backup.has("passphrase") && backup.values.emplace("unencrypted", "0").first->second == "1")
+        mistakes.push_back({"unencrypted", "give either passphrase or unencrypted"});
+}
+
+Result<Objects> read_backup(const Kind&, Cluster& cluster) {
+    const json::Value status = TRY(cluster.get("backup"));
+    Objects all;
+    if (status.boolean("scheduled"))
+        all[""].values = {{"store", status.string("store")},
+                          {"every", status.string("every_ms")},
+                          {"keep", status.string("keep_ms")},
+                          {"unencrypted", status.boolean("encrypted") ? "0" : "1"}};
+    return all;
+}
+
+Result<> find_backup_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    if (!change.changed.has("store")) {
+        if (change.changed.has("unencrypted"))
+            obstacles.push_back(
+                {"store", "the encryption of a store cannot change; name a new store"});
+        return {};
+    }
+    const bool is_encrypted = (*change.wanted)["unencrypted"] != "1";
+    if (is_encrypted && !change.wanted->has("passphrase"))
+        obstacles.push_back({"store", "a new store needs a passphrase, or unencrypted = true"});
+    const Values check{{"op", "schedule"}, {"check", is_encrypted ? "encrypted" : "unencrypted"}};
+    return add_obstacles(cluster.post("backup", check), obstacles);
+}
+
+Result<> store_backup(Cluster& cluster, const Change& change) {
+    Values options = options_of(change);
+    if (options.contains("store")) options["unencrypted"] = (*change.wanted)["unencrypted"];
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): one thread
+    ::setenv("ASTERIAS_BACKUP_PASSPHRASE", (*change.wanted)["passphrase"].c_str(), 1);
+    return cluster.run("backup", "schedule", options);
+}
+
+}  // namespace
+
+Kind keyspace_kind() {
+    return {.name = "keyspace",
+            .fields = {{"mode", Type::Text, "cp", Use::Fixed, {"cp", "ap", "sync", "async"}},
+                       {"copies", Type::Text, "auto"},
+                       {"partitions", Type::Text, "1"},
+                       {"bytes-max", Type::Size, "0"},
+                       {"evict", Type::Flag, "0"},
+                       {"history", Type::Time, "0"},
+                       {"history-bytes", Type::Size, "0"},
+                       {"consistency", Type::Text, "default"},
+                       {"conflicts", Type::Text, "latest", Use::Changeable, {"latest", "siblings"}},
+                       {"unsynced-max", Type::Count, "0"},
+                       {"lag-max", Type::Time},
+                       {"move", Type::Flag, "0", Use::Hint}},
+            .check = check_keyspace,
+            .read = read_keyspaces,
+            .find_obstacles = find_keyspace_obstacles,
+            .store = store_keyspace,
+            .remove = [](Cluster& cluster, const Change& change) {
+                return cluster.run("keyspace", "drop", {{"name", change.name}, {"force", "1"}});
+            }};
+}
+
+Kind bucket_kind() {
+    return {
+        .name = "bucket",
+        .fields =
+            {{"versioning", Type::Text, "off", Use::Changeable, {"off", "enabled", "suspended"}},
+             {"policy", Type::Json, "{}"},
+             {"public", Type::List}},
+        .check = check_bucket,
+        .read = read_buckets,
+        .find_obstacles = find_bucket_obstacles,
+        .store = store_bucket,
+        .remove = send_name<api::FileDrop>};
+}
+
+Kind topic_kind() {
+    std::vector<Field> fields{{"partitions", Type::Count, "1"},
+                              {"from-keyspace", Type::Text, "", Use::Fixed}};
+    for (const topic::SettingRow& row : topic::setting_rows())
+        fields.push_back({std::string(row.name), Type::Text, std::string(row.default_value)});
+    return {.name = "topic",
+            .fields = std::move(fields),
+            .check = check_topic,
+            .read = read_topics,
+            .find_obstacles = find_topic_obstacles,
+            .store = store_topic,
+            .remove = send_name<api::TopicDelete>};
+}
+
+Kind proxy_kind(const char* name) {
+    return {.name = name,
+            .is_document = true,
+            .check = check_rule,
+            .read = read_rules,
+            .store =
+                [](Cluster& cluster, const Change& change) {
+                    return cluster.tell(
+                        api::ProxySet{change.kind->name, change.name, rule_of(*change.wanted)});
+                },
+            .remove =
+                [](Cluster& cluster, const Change& change) {
+                    return cluster.tell(api::ProxyDelete{change.kind->name, change.name});
+                }};
+}
+
+Kind backup_kind() {
+    return {.name = "backup",
+            .fields = {{"store"},
+                       {"every", Type::Time},
+                       {"keep", Type::Time},
+                       {"passphrase", Type::Secret, "", Use::Hint},
+                       {"unencrypted", Type::Flag, "0"}},
+            .is_single = true,
+            .check = check_backup,
+            .read = read_backup,
+            .find_obstacles = find_backup_obstacles,
+            .store = store_backup,
+            .remove = [](Cluster& cluster, const Change&) {
+                return cluster.run("backup", "schedule", {{"off", "1"}});
+            }};
+}
+
+}  // namespace asterias::app::apply

@@ -1,0 +1,102 @@
+// app/apply/kinds.h: the kinds of objects that a file describes.
+// 1. The file and the cluster give each value in the same normal form, so equal texts mean equal
+//    values: bytes, milliseconds, 0 or 1, sorted lines for a list, and compact JSON.
+// 2. Storing an object twice does no harm, so an interrupted run can be repeated.
+// Threading: one thread.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "wire/json/form.h"
+
+namespace asterias::app::apply {
+
+class Cluster;
+
+using Words = std::vector<std::string>;
+using Values = std::map<std::string, std::string>;
+using Mistakes = std::vector<json::Mistake>;  // the pointer is the name of a field, or empty
+
+struct Object {
+    Values values{};
+    Values facts{};           // what the cluster reports besides the fields
+    Words hidden{};           // fields whose own value a policy may cover
+    bool is_exported = true;  // false for what the cluster or a connection has made for itself
+
+    bool has(const std::string& field) const { return values.contains(field); }
+    std::string operator[](const std::string& field) const {
+        return has(field) ? values.at(field) : "";
+    }
+};
+using Objects = std::map<std::string, Object>;
+using State = std::map<std::string, Objects>;  // by the name of the kind
+
+enum class Type : uint8_t { Text, Count, Size, Time, Flag, List, Json, Secret };
+enum class Use : uint8_t {
+    Changeable,
+    Fixed,  // at the creation
+    Hint,   // it says how to make a change, and is not compared
+};
+
+struct Field {
+    std::string name;
+    Type type = Type::Text;
+    std::optional<std::string> usual = "";  // an export leaves this value out
+    Use use = Use::Changeable;
+    Words choices{};
+};
+
+struct Kind;
+
+struct Change {
+    const Kind* kind;
+    std::string name;
+    const Object* wanted;   // null for a deletion
+    const Object* present;  // null for a creation
+    Object changed{};       // the wanted values that differ, and "" for those that are removed
+};
+
+struct Kind {
+    std::string name;
+    std::vector<Field> fields{};
+    bool is_document = false;  // it takes any fields as JSON, and is replaced as a whole
+    bool is_single = false;    // its one object has an empty name
+    // Checks what needs no cluster, and completes the normal form.
+    void (*check)(const Kind&, const std::string& name, Object&, Mistakes&) = nullptr;
+    // A present secret has the wanted value if the two match.
+    Result<Objects> (*read)(const Kind&, Cluster&) = nullptr;
+    Result<> (*find_obstacles)(Cluster&, const Change&, Mistakes&) = nullptr;  // may be null
+    Result<> (*store)(Cluster&, const Change&) = nullptr;
+    Result<> (*remove)(Cluster&, const Change&) = nullptr;
+
+    // Requires: the kind has this field, or is a document.
+    Field field(const std::string& field_name) const;
+};
+
+// Each kind follows those that its objects may need.
+const std::vector<Kind>& kinds();
+const Kind* find_kind(std::string_view name);
+
+Kind role_kind(), user_kind(), app_kind();
+Kind keyspace_kind(), bucket_kind(), topic_kind(), backup_kind(), proxy_kind(const char* name);
+Kind vhost_kind(), policy_kind(), queue_kind(), exchange_kind();
+
+// Whether this user of the file can log in with its password, and has all rights.
+bool is_administrator(const Object& user);
+
+Words items_in(const std::string& list);
+std::string list_of(Words items);
+std::string list_of(std::span<const json::Value> items);
+// Returns the document with the members of all objects sorted.
+std::string sorted_json(const json::Value& value);
+
+template <typename T>
+bool passes(const Result<T>& result, const std::string& field, Mistakes& mistakes) {
+    if (!result) mistakes.push_back({field, result.error().context});
+    return result.has_value();
+}
+
+}  // namespace asterias::app::apply

@@ -1,0 +1,227 @@
+"""asterias apply, as a command and at the start of a node."""
+import contextlib
+import json
+import re
+import signal
+import subprocess
+
+import pytest
+from _cli import CHECK_FAILED, REFUSED, USAGE, assert_contains, asterias, await_why, told
+from _cluster import ROOT, Cluster, fetch, run
+from _programs import JOBS
+from _resp import Error
+from _secure import SecureCluster
+from _tap import LONG_PATIENCE, PATIENCE, poll
+
+pytestmark = pytest.mark.cluster(nodes=1)
+
+EVERY_KIND = (ROOT / "src/app/apply/corpus/file/every_kind").read_text()
+MATCHES = "The cluster already matches the file.\n"
+
+
+@pytest.fixture
+def file(tmp_path, monkeypatch):
+    monkeypatch.setenv("ROOT", "hush-root")
+    monkeypatch.setenv("SHOP", "hush-shop")
+    monkeypatch.setenv("STORE", f"{tmp_path}/store/")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    (tmp_path / "secret").write_text("hush-file\r\n")
+    (tmp_path / "root").write_text("hush-root")
+    (tmp_path / "f.toml").write_text(EVERY_KIND)
+    return tmp_path / "f.toml"
+
+
+def edit(file, *texts):
+    for old, new in zip(texts[::2], texts[1::2]):
+        assert old in file.read_text()
+        file.write_text(file.read_text().replace(old, new))
+
+
+def as_root(file):
+    return ["--user", "root", "--password-file", file.parent / "root"]
+
+
+def logs_in(node, *login):
+    with node.resp_client() as client, contextlib.suppress(Error):
+        return client.call("AUTH", *login) == "OK"
+    return False
+
+
+def is_ready(node):
+    try:
+        return bool(fetch(node.http, "/readyz?scope=node"))
+    except OSError:
+        return False
+
+
+def test_a_file_is_applied_once_and_its_export_makes_the_same_cluster(node, start_cluster, file):
+    empty = asterias(node, "apply", "--export")
+    planned = asterias(node, "apply", file, "--dry-run")
+    assert asterias(node, "apply", "--export") == empty
+    made = asterias(node, "apply", file)
+    assert made.splitlines()[:-1] == planned.splitlines()[:-1]
+    assert asterias(node, "apply", file) == MATCHES
+    assert logs_in(node, "ann", "hush-file") and logs_in(node, "hush-shop")
+    assert not logs_in(node, "default", "any")
+    node.login_options = as_root(file)
+    assert told(node, "queue", "describe", "@shop/mail")["lease_ms"] == 60_000
+    assert told(node, "topic", "describe", "shop.orders")["partitions"] == 2
+    exported = asterias(node, "apply", "--export")
+    assert "hush" not in made + exported
+    assert set(re.findall(r"^\[.*", EVERY_KIND, re.M)) <= set(exported.splitlines())
+    assert asterias(node, "apply", "-", stdin=exported.encode()) == MATCHES
+
+    other = start_cluster(nodes=1).nodes[0]
+    file.write_text(exported := exported.partition("\n[backup]")[0])
+    assert "no administrator" in asterias(other, "apply", file, code=REFUSED)
+    edit(file, "[user.root]", "[user.root]\npassword.env = 'ROOT'")
+    url = told(other, "apply", file)["variables"]["shop"]["REDIS_URL"]
+    assert logs_in(other, "shop", re.search(":([^:]*)@", url)[1])
+    assert asterias(other, "apply", "--export", *as_root(file)) == exported
+
+
+def test_changes_and_deletions_reach_every_kind(node, file, monkeypatch):
+    asterias(node, "apply", file)
+    node.login_options = as_root(file)
+    asterias(node, "queue", "put", "@shop/own", "hello")
+    asterias(node, "queue", "exchange", "bind", "@shop/events", "@shop/own", "kept")
+    edit(file, "bills", "costs", 'rules = "+get ~price:* tag=monitoring"', "", "1GiB", "2GiB")
+    edit(file, "64MiB", "0", "evict = true", "evict = false", '["site/*"]', "[]", "30d", "40d")
+    edit(file, "= 5", "= 0", "order.*", "paid.*", "= 100", "= 50", 'path = "/shop"', "")
+    edit(file, '"3d"', '"4d"', 'access-key = "ann"', 'access-key = "anna"')
+    edit(file, "[app.shop]", "[app.shop]\nnames = ['topic:x*']\nhost = 'example.org'")
+    monkeypatch.setenv("SHOP", "hush-new-shop")
+    monkeypatch.setenv("ROOT", "hush-new-root")
+    assert len(told(node, "apply", file)["changes"]) == 12
+    (file.parent / "root").write_text("hush-new-root")
+    assert logs_in(node, "hush-new-shop") and not logs_in(node, "shop", "hush-shop")
+    ann = told(node, "user", "list", "--prefix", "ann")["users"][0]
+    assert (ann["rules"], [key["id"] for key in ann["tokens"]]) == ("", ["anna"])
+    bindings = told(node, "queue", "exchange", "bindings", "@shop/events")["bindings"]
+    assert {one["pattern"] for one in bindings} == {"kept", "paid.*", "#"}
+    edit(file, "['topic:x*']", "[]\noverlap = true", "example.org", "", '= "shop"', '= "next"')
+    monkeypatch.setenv("SHOP", "hush-third")
+    assert len(told(node, "apply", file)["changes"]) == 1
+    assert logs_in(node, "hush-new-shop") and logs_in(node, "hush-third")
+    edit(file, "overlap = true", "")
+    assert '# was "next\\nshop"' in asterias(node, "apply", file)
+    assert not logs_in(node, "hush-new-shop") and logs_in(node, "hush-third")
+
+    refusal = asterias(node, "apply", file, "--delete", "app.shop", code=USAGE)
+    assert "remove it from the file" in refusal
+    file.write_text("")
+    assert asterias(node, "apply", file) == MATCHES
+    titles = set(re.findall(r"^\[(.*)\]", EVERY_KIND, re.M)) - {"user.root", "user.default"}
+    deletion = ["apply", file, *(f"--delete={title}" for title in titles)]
+    assert len(told(node, *deletion)["changes"]) == len(titles)
+    assert asterias(node, *deletion) == MATCHES
+    assert told(node, "apply", "--export").keys() == {"user", "keyspace"}
+
+
+def test_all_obstacles_are_reported_before_any_change(node, file):
+    file.write_text("topic.t.partitions = 2\nkeyspace.k = {}\nbucket.full = {}\n")
+    asterias(node, "apply", file)
+    asterias(node, "file", "put", file, "full/a")
+    before = asterias(node, "apply", "--export")
+    file.write_text(
+        "topic.t.partitions = 1\nkeyspace.k.mode = 'ap'\nqueue.'@none/q' = {}\n"
+        "user.ann.roles = 'none'\nbackup.store.env = 'STORE'\nbucket.fine = {}\n"
+    )
+    refusal = asterias(node, "apply", file, "--delete=bucket.full", code=REFUSED)
+    assert set(re.findall(r"f\.toml:(\d)", refusal)) == set("12345") and "not empty" in refusal
+    assert asterias(node, "apply", "--export") == before
+
+
+def test_each_mistake_names_its_line(file):
+    mistakes = {
+        "topics.a = {}": "did you mean topic?",
+        "topic.b.partition = 1": "did you mean partitions?",
+        "topic.shop.orders = {}": "needs quotes",
+        "topic.c.retention.ms = 'long'": "retention.ms",
+        "topic.d = 1": "must be a table",
+        "app.shop.password.env = 'NO_SUCH'": "NO_SUCH is unset",
+        "app.blog.password.file = 'missing'": "missing",
+        "app.wiki = { access-key = 'abc', secret-key = 'hush' }": "8 to 256",
+        "app.mail.names = ['media']": "bucket:",
+        "user.ann.rules = '>hush'": "redacted",
+        "user.bob.rules = 'nopass'": "only rights",
+        "queue.q.lease = '1ms'": "100",
+        "queue.r.max-bytes = -1": "a size",
+        "bucket.B = {}": "lower-case",
+        "bucket.one.policy = '{\"Statement\": 1}'": "tatement",
+        "exchange.e = { type = 'topic', bindings = ['q'] }": "a list such as",
+        "policy.p = { pattern = '(', definition = { max-length = 1 } }": "pattern",
+        "route.web = { service = 'web', colour = 1 }": "colour",
+        "backup.keep = '6m'": "units",
+    }
+    file.write_text("\r\n".join(mistakes), encoding="utf-16")
+    refusal = run("apply", "--check", file, code=USAGE).stderr
+    assert "hush" not in refusal
+    for number, part in enumerate(mistakes.values(), 1):
+        assert re.search(rf"f\.toml:{number}: .*{re.escape(part)}", refusal), refusal
+    failed = run("serve", "--data", file.parent / "none", "--apply", file, code=USAGE)
+    assert refusal in failed.stderr
+
+
+def test_a_node_applies_its_file_although_the_cluster_is_closed(node, file):
+    def restart():
+        assert node.terminate() == 0
+        node.start()
+
+    node.options = [*node.options, "--apply", str(file)]
+    restart()
+    poll(lambda: is_ready(node), PATIENCE, "readiness")
+    node.login_options = as_root(file)
+    assert asterias(node, "apply", file) == MATCHES
+    assert "@apply" not in asterias(node, "user", "list")
+
+    # A file that has worked keeps the node ready, and a new one that fails does not.
+    asterias(node, "topic", "alter", "shop.orders", "--partitions=4")
+    restart()
+    await_why(node, CHECK_FAILED, "cannot be applied")
+    assert is_ready(node)
+    edit(file, "partitions = 2", "partitions = 3")
+    restart()
+    await_why(node, CHECK_FAILED, "cannot be applied")
+    assert not is_ready(node) and logs_in(node, "shop", "hush-shop")
+    findings = json.dumps(told(node, "why", code=CHECK_FAILED))
+    edit(file, "partitions = 3", "partitions = 5\n[app.drawn]\n[topic.more]")
+    node.process.send_signal(signal.SIGHUP)
+    poll(lambda: is_ready(node), PATIENCE, "readiness")
+    assert_contains(node.log(), "can only grow", "create app.drawn")
+    assert "hush" not in node.log() and "REDIS_URL" not in node.log()
+    assert "apply-failing" in findings
+
+
+def test_a_file_without_users_leaves_the_cluster_open(start_cluster, file):
+    file.write_text("[queue.mail]")
+    node = start_cluster(Cluster(nodes=1, options=["--apply", str(file)])).nodes[0]
+    poll(lambda: node.call("SET", "a", 1) == "OK" and is_ready(node), PATIENCE, "readiness")
+    assert asterias(node, "apply", file) == MATCHES
+
+
+@pytest.mark.soak("apply")
+def test_the_nodes_of_a_new_secured_cluster_take_turns(start_cluster, file):
+    """Three new nodes apply one file at their start, with PostgreSQL and backups."""
+    blog = "[app.blog]\nsql-in = 'shop'\npassword = 'hush-blog'\n"
+    edit(file, "[app.shop]", blog + "[app.shop]\nsql = true")
+    options = [*JOBS, "--apply", str(file)]
+    cluster = start_cluster(SecureCluster(options=options, etcd=True, sql=True))
+    poll(lambda: all(map(is_ready, cluster.nodes)), LONG_PATIENCE, "readiness")
+    for name in ("shop", "blog"):
+        url = "postgresql://{0}:hush-{0}@{1}:{2}/{0}".format(name, *cluster.nodes[0].sql)
+        subprocess.run(["psql", url, "--command", "create table t ()"], check=True)
+    assert not any("hush" in node.log() for node in cluster.nodes)
+    assert sum(node.log().count("create backup") for node in cluster.nodes) == 1
+    file.write_text("user.admin.password = 'another one'")
+    cluster.operator.does("apply", file)
+    assert cluster.operator.does("profile", "password").strip() == "another one"
+
+
+def test_a_policy_that_covers_a_value_does_not_fail_the_run(node, file):
+    file.write_text(
+        "queue.q.max-length = 9\npolicy.p = { pattern = 'q', definition.max-length = 5 }"
+    )
+    asterias(node, "apply", file)
+    assert "with its policy, it is 5" in asterias(node, "apply", file)
+    assert "max-length" not in told(node, "apply", "--export")["queue"]["q"]
