@@ -41,6 +41,9 @@ void PublicAddresses::read_links() {
         std::ifstream table(path);
         links.read(std::string(std::istreambuf_iterator<char>(table), {}));
     }
+    // Jobs on nodes in other subnets are inside too. Patroni follows etcd's list of members.
+    for (const edge::Layout::Node& node : layout_of(access_.first()).nodes)
+        if (const auto own = names::Network::parse(node.redis.host)) links.subnets.push_back(*own);
     const std::scoped_lock lock(mutex_);
     links_ = std::move(links);
 }
