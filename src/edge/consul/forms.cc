@@ -286,8 +286,17 @@ Checked<names::Instance> read_service(const json::Value& form, std::string_view 
     listed.meta = TRY(read_meta(form, "Meta"));
     listed.allows_tag_override = is_set(member_of(form, "EnableTagOverride"));
     TRY(read_weights(form, listed));
-    if (const json::Value& tagged = member_of(form, "TaggedAddresses"); tagged.kind == Kind::Object)
-        listed.tagged_addresses = json::document_of(tagged);
+    if (const json::Value& tagged = member_of(form, "TaggedAddresses");
+        tagged.kind == Kind::Object) {
+        json::Object all;
+        for (size_t i = 0; i + 1 < tagged.items.size(); i += 2) {
+            const std::string address = TRY(read_text(tagged.items[i + 1], "Address"));
+            const uint16_t port = TRY(read_number(tagged.items[i + 1], "Port"));
+            all.add(tagged.items[i].text.view(),
+                    json::Object().add("Address", address).add("Port", port));
+        }
+        listed.tagged_addresses = all.text();
+    }
     const auto tags = TRY(read_items(form, "Tags", Kind::Array));
     for (const json::Value& tag : tags) {
         if (!is_text(tag)) return wrong_type("Tags", "an array of strings");

@@ -32,16 +32,20 @@ Job<Response> describe_agent(Visit& visit) {
                             .add("Revision", "asterias")
                             .add("Server", false)
                             .add("Version", kConsulVersion);
+    const auto leader = json::Object().add("leader_addr", visit.shared.address.describe());
     co_return edge_http::json_response(json::Object()
                                            .add("Config", config)
                                            .add("DebugConfig", json::Object())
                                            .add("Member", member_for(visit, node))
-                                           .add("Stats", json::Object())
+                                           .add("Stats", json::Object().add("consul", leader))
+                                           .add("Coord", json::Raw{"null"})
+                                           .add("xDS", json::Raw{"null"})
                                            .add("Meta", json::Object())
                                            .text());
 }
 
 Job<Response> list_members(Visit& visit) {
+    if (visit.is_on("wan")) co_return edge_http::json_response("[]");
     co_return edge_http::json_response(
         json::Array().add(member_for(visit, visit.agent().node)).text());
 }
@@ -113,6 +117,8 @@ constexpr Row kRows[] = {
     {"GET", "exported-services", list_nothing},
     {"GET", "connect/intentions", list_nothing},
     {"GET", "catalog/connect/*", list_nothing},
+    {"GET", "catalog/gateway-services/*", list_nothing},
+    {"GET", "health/ingress/*", list_nothing},
     {"GET", "health/connect/*", list_nothing},
 };
 
@@ -163,12 +169,13 @@ Checked<Handler*> handler_for(Visit& visit) {
     return refuse(404, "Invalid URL path: not a recognized HTTP API endpoint");
 }
 
-Checked<> check_request(const Visit& visit) {
+Checked<> check_request(const Visit& visit, Handler* handler) {
     const std::string datacenter = lower_case(visit.parameter("dc"));
     if (!datacenter.empty() && datacenter != visit.shared.options.datacenter)
         return refuse(500, "No path to datacenter");
     for (const char* name : {"ns", "partition", "peer"})
-        if (const std::string value = visit.parameter(name); !value.empty() && value != "default")
+        if (const std::string value = visit.parameter(name);
+            !value.empty() && value != "default" && handler != list_nothing)
             return not_served("namespaces, partitions and peers");
     const edge::User& user = visit.request.user;
     if (!user.has_rate()) return {};
@@ -182,7 +189,10 @@ Checked<> check_request(const Visit& visit) {
 
 Job<Response> dispatch(Visit& visit) {
     Handler* handler = CO_TRY(handler_for(visit));
-    CO_TRY(check_request(visit));
+    // As in Consul, an unknown peer has no instances.
+    if (const std::string peer = visit.parameter("peer"); !peer.empty() && peer != "default")
+        if (handler == list_health || handler == list_instances) handler = list_nothing;
+    CO_TRY(check_request(visit, handler));
     co_return co_await handler(visit);
 }
 

@@ -192,12 +192,14 @@ def test_a_registration_may_have_the_loose_forms_that_consul_takes(consul):
             {"HTTP": f"{url}/own", "Header": {"authorization": ["Bearer t"]}},
         ]
         checks = [one | {"Interval": "1s"} for one in checks]
-        consul.register("loose", Kind="typical", Tags=[None], Meta={"a": None}, Checks=checks)
+        more = {"Checks": checks, "tagged_addresses": {"lan": {"address": "127.0.0.1", "port": 1}}}
+        consul.register("loose", Kind="typical", Tags=[None], Meta={"a": None}, **more)
         poll(lambda: consul.statuses("loose") == ["passing"] * 2, PATIENCE, "both checks")
         (entry,) = consul.get("/health/service/loose")
         consul.put("agent/service/deregister/loose")
     assert logins == {"/%c3%a9?to=a@b%20c": ["Basic bWU6cEBzcw=="], "/own": ["Bearer t"]}
     assert (entry["Service"]["Tags"], entry["Service"]["Meta"]) == ([""], {"a": ""})
+    assert entry["Service"]["TaggedAddresses"] == {"lan": {"Address": "127.0.0.1", "Port": 1}}
     assert "me:" not in json.dumps(entry)
 
 
@@ -266,6 +268,10 @@ def test_what_is_not_served_is_empty_or_refused_by_name(consul):
         ("GET", "session/list", None, 200, "[]"),
         ("GET", "peerings?stale=&wait=60000ms", None, 200, "[]"),
         ("GET", "exported-services", None, 200, "[]"),
+        ("GET", "health/ingress/web", None, 200, "[]"),
+        ("GET", "health/service/web?peer=far", None, 200, "[]"),
+        ("GET", "catalog/gateway-services/edge", None, 200, "[]"),
+        ("GET", "agent/members?wan=1", None, 200, "[]"),
         ("PUT", "kv/a", {"a": 1}, 501, "key/value"),
         ("PUT", "session/create", None, 501, "sessions"),
         ("PUT", service, {"Name": "x", "Connect": {"SidecarService": {}}}, 501, "Connect"),
