@@ -56,7 +56,7 @@ OTHER_ACL = "grants that are not a canned ACL"
 DENY_NOTE = "its policy has a Deny, which binds users in Asterias and in S3, but not in MinIO"
 SLASH_NOTE = (
     "the old store serves /KEY as KEY, and the new store does not. If your application begins its "
-    "keys with a slash, move this bucket with --leading-slash"
+    "keys with a slash, set s3-names to minio, or move this bucket with --leading-slash"
 )
 HIDDEN_NOTE = (
     "MinIO lists no key NAME/... while it has a version of the object NAME, so such keys can be "

@@ -54,6 +54,7 @@ bool S3Call::presume_settings(s3::Operation operation) {
     constexpr s3::Operation kPresuming[] = {GetObject, HeadObject, PutObject, DeleteObject,
                                             ListObjects};
     if (std::ranges::count(kPresuming, operation) == 0 || form || request.header("origin") ||
+        (operation == DeleteObject && request.header("x-minio-force-delete")) ||
         request.length.value_or(UINT64_MAX) > kReplayedBytesMax)
         return false;
     settings = files.settings.presumed(request.name.bucket);

@@ -115,7 +115,7 @@ Served check_host(S3Call& call, const s3::Hosts& hosts) {
                                 whole.substr(name.size() + 1) +
                                 " to the setting s3-domain of the nodes. If it has the bucket in "
                                 "the path, add " +
-                                whole + " to the setting http-names");
+                                whole + " to the setting http-names, or set s3-names to minio");
     }
     co_return Checked<>();
 }
@@ -159,7 +159,8 @@ public:
                  {gateway.shard, gateway.options.guard, "s3"},
                  edge::WrongPasswordLog(gateway.log.named("s3")),
                  gateway.options.guard},
-          hosts_{options.domains, options.names + "," + options.advertised_host} {}
+          hosts_{options.domains, options.names + "," + options.advertised_host,
+                 options.style == "minio"} {}
 
     port::Task<> serve(edge_web::Exchange& exchange) override {
         const std::string id = ids_.assign(exchange);

@@ -22,12 +22,12 @@ bool bypasses_governance(const S3Call& call, const file::Path& path) {
 
 // Checks the right to one deletion, and translates it.
 Checked<file::Deletion> deletion_of(S3Call& call, const s3::Deletion::Object& object) {
-    const file::Path path{call.request.name.bucket, object.key};
+    const file::Path path{call.request.name.bucket, call.request.key_for(object.key)};
     const file::VersionId id = TRY(version_id_in(call, object.version_id));
     TRY(call.permit_version(object.version_id ? Action::DeleteObjectVersion : Action::DeleteObject,
-                            object.key, id));
-    if (object.key.size() > file::kKeyBytesMax) return refused_with(file::Refusal::BadKey);
-    return file::Deletion{.key = object.key,
+                            path.key, id));
+    if (path.key.size() > file::kKeyBytesMax) return refused_with(file::Refusal::BadKey);
+    return file::Deletion{.key = path.key,
                           .version_id = id,
                           .is_present = !object.tag.empty(),
                           .etag = object.tag == "*" ? "" : object.tag,
@@ -69,6 +69,54 @@ void add_deletion_result(s3::Document& document, const s3::Deletion::Object& obj
 Checked<file::Deleted> unless_refused(const file::Deleted& result) {
     if (result.refusal) return refused_with(*result.refusal);
     return result;
+}
+
+// Destroys all versions of `key`, or of all keys that begin with it. The call outlives the task.
+Served destroy_versions(S3Call& call, std::string key, bool is_prefix) {
+    file::ListVersions list{.bucket = call.request.name.bucket, .prefix = key};
+    while (!call.exchange.is_gone()) {
+        const file::Versions page = CO_TRY(checked(co_await call.files.ask(list)));
+        if (is_prefix && !page.versions.empty())
+            CO_TRY(call.permit(Action::DeleteObject, {list.bucket, key}, true));
+        file::Delete question{list.bucket};
+        for (const file::Version& one : page.versions) {
+            if (!is_prefix && one.entry.key != key) break;
+            co_await call.pace();
+            s3::Deletion::Object object{one.entry.key};
+            if (page.state != file::Versioning::State::Off)
+                object.version_id = file::version_text(one.id);
+            question.deletions.push_back(CO_TRY(deletion_of(call, object)));
+        }
+        if (question.deletions.empty()) break;
+        const auto results = CO_TRY(co_await run_deletions(call, std::move(question)));
+        for (const file::Deleted& result : results)
+            CO_TRY(unless_refused(result));
+        if (!page.has_more) break;
+        list.after = page.last;
+        list.after_id = page.last_id;
+    }
+    co_return Checked<>();
+}
+
+// MinIO's forced deletion takes a key and the folder of that name. The references must outlive the
+// task.
+Served purge_object(S3Call& call, const s3::Deletion::Object& object) {
+    CO_TRY(call.permit(Action::DeleteObject, call.path()));
+    CO_TRY(expect_upgraded(call));
+    if (object.version_id || !object.tag.empty() || object.bytes || object.modified_second)
+        co_return s3::invalid("x-minio-force-delete takes no version and no condition");
+    if (object.key.find_first_not_of('/') == object.key.npos)
+        co_return s3::invalid("x-minio-force-delete needs the name of a key or a folder");
+    const file::FindBucket question{call.request.name.bucket};
+    const file::FoundBucket bucket = CO_TRY(checked(co_await call.files.ask(question)));
+    if (bucket.versioning.has_object_lock)
+        co_return s3::fault(
+            400, "InvalidRequest",
+            "a bucket with object lock allows no forced deletion. Delete each version");
+    const bool is_folder = object.key.ends_with('/');
+    CO_TRY(co_await destroy_versions(call, object.key + (is_folder ? "" : "/"), true));
+    if (!is_folder) CO_TRY(co_await destroy_versions(call, object.key, false));
+    co_return call.respond(204);
 }
 
 static_assert(std::to_underlying(s3::LockMode::Compliance) ==
@@ -246,6 +294,8 @@ Served put_bucket_versioning(S3Call& call) {
 
 Served delete_object(S3Call& call) {
     const s3::Deletion::Object object = CO_TRY(s3::deletion_in(call.request));
+    if (http::is_named(call.request.header("x-minio-force-delete").value_or(""), "true"))
+        co_return co_await purge_object(call, object);
     file::Delete question{call.request.name.bucket};
     question.deletions.push_back(CO_TRY(deletion_of(call, object)));
     const auto results = CO_TRY(co_await run_deletions(call, std::move(question)));

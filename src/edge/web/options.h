@@ -16,6 +16,7 @@ struct Options : edge::DoorOptions {
     size_t head_bytes_max = size_t{16} * 1024;
     std::string names{};            // http-names
     std::string domains{};          // s3-domain
+    std::string style = "amazon";   // s3-names
     std::string advertised_host{};  // advertise
     // Whether a client without TLS is served now.
     std::function<bool(bool is_on_loopback)> takes_plain = [](bool) { return true; };

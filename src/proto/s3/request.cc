@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/ascii.h"
 #include "base/result.h"
 #include "base/text.h"
 #include "proto/http/request.h"
@@ -27,7 +28,6 @@ bool is_among(std::string_view word, std::string_view words) {
 }
 
 Checked<Name> name_in(std::string_view path) {
-    if (path.starts_with('/')) path.remove_prefix(1);
     const auto decoded = http::percent_decoded(path);
     if (!decoded) return fault(400, "InvalidURI", "a % in the path is not followed by two digits");
     for (std::string_view rest = *decoded; !rest.empty();) {
@@ -37,8 +37,9 @@ Checked<Name> name_in(std::string_view path) {
         rest.remove_prefix(bytes);
     }
     std::string_view key = *decoded;
+    take_prefix(key, "/");
     const std::string_view bucket = http::cut(key, "/");
-    if (bucket.empty() && !decoded->empty())
+    if (bucket.empty() && !key.empty())
         return fault(400, "InvalidURI", "the path must begin with the name of a bucket");
     return Name{std::string(bucket), std::string(key)};
 }
@@ -184,8 +185,6 @@ Checked<> check_extensions(const Request& request, Operation operation) {
     const auto is_on = [&request](std::string_view name) {
         return http::is_named(request.header(name).value_or(""), "true");
     };
-    if (operation == DeleteObject && is_on("x-minio-force-delete"))
-        return unsupported("MinIO's purge. Use mc rm --versions --force instead");
     const bool uploads = (operation == PutObject || operation == CreateUpload) &&
                          !request.header("x-amz-copy-source");
     if (uploads && is_on("x-amz-meta-snowball-auto-extract"))
@@ -219,21 +218,33 @@ std::string bucket_in_host(std::string_view host, const Hosts& hosts) {
     return http::subdomain_of(host, hosts.domains).value_or("");
 }
 
+bool is_known_host(std::string_view host, const Hosts& hosts) {
+    return hosts.as_minio || http::is_own_host(host, hosts.names) ||
+           http::subdomain_of(host, hosts.domains);
+}
+
 }  // namespace
 
 std::string name_under_localhost(std::string_view host, const Hosts& hosts) {
-    if (http::is_own_host(host, hosts.names) || http::subdomain_of(host, hosts.domains)) return {};
+    if (is_known_host(host, hosts)) return {};
     return http::subdomain_of(host, "localhost").value_or("");
 }
 
 std::vector<std::string> possible_buckets(std::string_view host, const Hosts& hosts) {
     constexpr size_t kBucketBytesMax = 63;
-    if (http::is_own_host(host, hosts.names) || http::subdomain_of(host, hosts.domains)) return {};
+    if (is_known_host(host, hosts)) return {};
     const std::string name = http::host_name_of(host);
     std::vector<std::string> buckets;
     for (size_t dot = name.find('.', 1); dot <= kBucketBytesMax; dot = name.find('.', dot + 1))
         buckets.push_back(name.substr(0, dot));
     return buckets;
+}
+
+// A key of only slashes stays, since a request without a key would mean the bucket.
+std::string Request::key_for(std::string written) const {
+    if (const size_t first = written.find_first_not_of('/'); as_minio && first != written.npos)
+        written.erase(0, first);
+    return written;
 }
 
 std::optional<std::string_view> Request::header(std::string_view lower) const {
@@ -250,7 +261,8 @@ std::optional<std::string_view> Request::header(std::string_view prefix,
 }
 
 std::optional<std::string_view> Request::parameter(std::string_view wanted) const {
-    return value_in(query, wanted);
+    const auto value = value_in(query, wanted);
+    return as_minio && value == "" && wanted == "versionId" ? std::nullopt : value;
 }
 
 Checked<uint64_t> Request::number(std::string_view wanted, uint64_t otherwise) const {
@@ -266,10 +278,12 @@ Checked<Request> read_request(const http::Head& head, const Hosts& hosts) {
     const std::string bucket = bucket_in_host(head.header("host").value_or(""), hosts);
     const std::string_view key = std::string_view(head.path).substr(head.path.starts_with('/'));
     Name name = TRY(name_in(
-        bucket.empty() ? head.path : http::percent_encoded(bucket).append("/").append(key)));
+        bucket.empty() ? head.path : "/" + http::percent_encoded(bucket).append("/").append(key)));
     Request request{head.method,       head.path,   std::move(name),
                     std::move(*query), head.fields, head.fields.size()};
     request.has_bucket_in_host = !bucket.empty();
+    request.as_minio = hosts.as_minio;
+    request.name.key = request.key_for(std::move(request.name.key));
     if (!head.chunked) request.length = head.length;
     std::ranges::sort(request.query);
     for (const auto& [given, value] : request.query)
@@ -313,7 +327,10 @@ Checked<Operation> operation_of(const Request& request) {
 
 Checked<Name> copy_source_of(const Request& request) {
     std::string_view rest = request.header("x-amz-copy-source").value_or("");
+    if (request.as_minio && (take_prefix(rest, "http://") || take_prefix(rest, "https://")))
+        http::cut(rest, "/");
     Name name = TRY(name_in(http::cut(rest, "?")));
+    name.key = request.key_for(std::move(name.key));
     if (!rest.empty() && !rest.starts_with("versionId="))
         return invalid("the only parameter of x-amz-copy-source is versionId");
     if (name.key.empty()) return invalid("x-amz-copy-source must have the form BUCKET/KEY");
@@ -324,6 +341,7 @@ std::optional<std::string_view> copy_source_version_of(const Request& request) {
     std::string_view rest = request.header("x-amz-copy-source").value_or("");
     if (!rest.contains("?versionId=")) return std::nullopt;
     http::cut(rest, "?versionId=");
+    if (request.as_minio && rest.empty()) return std::nullopt;
     return rest;
 }
 

@@ -1,6 +1,6 @@
 // proto/s3/request.h: what a request to S3 asks for. The bucket is the first part of the path, or
 // of a host name under a known domain.
-// 1. Paths are not normalised: "a//b" and "a/../b" are keys like any other.
+// 1. Paths are not normalised: "a//b" and "a/../b" are keys like any other. But see key_for().
 // 2. A subresource or a header that asks for something unsupported is refused, so that `PUT ?acl`
 //    never overwrites an object, and no object is stored without the encryption that it asks for.
 // 3. Any other parameter that an operation does not read is ignored.
@@ -25,6 +25,7 @@ namespace asterias::s3 {
 struct Hosts {
     std::string domains{};  // a name under one of them begins with a bucket
     std::string names{};    // of the node, which never begin with a bucket
+    bool as_minio = false;  // no other name begins with a bucket either
 };
 
 // For a host NAME.localhost of which nothing is known, returns NAME. Otherwise the name is empty.
@@ -44,9 +45,12 @@ struct Request {
     size_t sent_fields = 0;  // so many of `fields` were headers
     std::optional<uint64_t> length;  // of the body, unless it has the chunks of HTTP
     bool has_bucket_in_host = false;
+    bool as_minio = false;  // keys lose their leading slashes, and an empty versionId is ignored
     http::Pairs form_signature{};  // the fields that sign a form, with names in lower case
     std::string sts_body_hash{};   // in hexadecimal, if this is a request to the service STS
 
+    // Returns the stored key for one that the client has written.
+    std::string key_for(std::string written) const;
     std::optional<std::string_view> header(std::string_view lower) const;
     // Returns the header whose name is the two texts in a row.
     std::optional<std::string_view> header(std::string_view prefix, std::string_view rest) const;

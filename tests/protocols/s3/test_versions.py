@@ -208,9 +208,20 @@ def test_listings_have_milliseconds(s3: Any, bucket: str) -> None:
         assert any(row["LastModified"].microsecond for row in rows)
 
 
-def test_minios_purge_is_refused_and_adds_no_marker(node: Any, s3: Any, bucket: str) -> None:
+def test_minios_purge_destroys_a_key_and_its_folder(node: Any, s3: Any, bucket: str) -> None:
+    force = {"x-minio-force-delete": "true"}
+    put(s3, bucket, "k")
     set_versioning(s3, bucket)
-    version = put(s3, bucket, "k")
-    status, _, body = send(node, "DELETE", f"/{bucket}/k", None, {"x-minio-force-delete": "true"})
-    assert status == 501 and b"mc rm --versions" in body
-    assert s3.head_object(Bucket=bucket, Key="k")["VersionId"] == version
+    for key in "k", "k.txt", "k/a/b", "k2":
+        put(s3, bucket, key)
+    for _ in range(2):  # more than one page of markers
+        names = [{"Key": f"k/{i}"} for i in range(501)]
+        s3.delete_objects(Bucket=bucket, Delete={"Objects": names})
+    assert send(node, "DELETE", f"/{bucket}/k?versionId=null", None, force)[0] == 400
+    assert send(node, "DELETE", f"/{bucket}/k", None, force)[0] == 204
+    left = s3.list_object_versions(Bucket=bucket)
+    assert [one["Key"] for one in left["Versions"]] == ["k.txt", "k2"]
+    assert "DeleteMarkers" not in left
+    lock = {"ObjectLockEnabled": "Enabled"}
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration=lock)
+    assert b"object lock" in send(node, "DELETE", f"/{bucket}/k2", None, force)[2]

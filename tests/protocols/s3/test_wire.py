@@ -273,3 +273,10 @@ def test_a_long_body_of_tiny_chunks_keeps_its_order(node, s3, bucket):
     headers = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER"}
     assert send(node, "PUT", f"/{bucket}/k", in_chunks(data, 3) + b"\r\n", headers)[0] == 200
     assert content(s3, bucket, "k") == data
+
+
+def test_an_escaped_or_doubled_first_slash_is_accepted(node, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k")
+    source = {"x-amz-copy-source": f"%2F{bucket}%2Fk"}
+    assert send(node, "PUT", f"/{bucket}/copy", None, source)[0] == 200
+    assert bucket.encode() in send(node, "GET", "//")[2]

@@ -211,7 +211,7 @@ Checked<Request> put_of(const Request& post, const FormFields& fields) {
     if (!fields["x-minio-fanout-list"].empty())
         return unsupported(
             "MinIO's fan-out (x-minio-fanout-list). Upload the object once, and copy it");
-    const std::string key(fields["key"]);
+    const std::string key = post.key_for(std::string(fields["key"]));
     Request put{
         .method = "PUT",
         .path = (post.has_bucket_in_host ? "/" : "/" + post.name.bucket + "/") + encoded_path(key),
