@@ -104,3 +104,24 @@ await claim("a file is shared by a link; a bucket is emptied and deleted", async
   await confirm("Delete");
   assert.ok((await redis("FILE.BUCKETS")).every(({ name }) => name !== "site"));
 });
+
+await claim("a bucket shows its rules", async () => {
+  await redis("FILE.CREATE", "ruled");
+  const rule =
+    "<Prefix>&lt;b&gt;</Prefix><Status>Enabled</Status><Expiration><Days>7</Days></Expiration>";
+  const body = `<LifecycleConfiguration><Rule>${rule}</Rule></LifecycleConfiguration>`;
+  assert.ok((await fetch(`${places.s3}ruled?lifecycle`, { method: "PUT", body })).ok);
+  const grant = {
+    Effect: "Allow",
+    Principal: "*",
+    Action: "s3:GetObject",
+    Resource: "arn:aws:s3:::ruled/*",
+  };
+  await redis("FILE.POLICY", "ruled", "SET", JSON.stringify({ Statement: [grant] }));
+  await page.goto(`${places.dev}#files`);
+  await press("Rules ruled");
+  await see(/Prefix: <b>.*Days: 7/s, card("Lifecycle rules"));
+  await see("s3:GetObject", card("Policy"));
+  await see("The bucket has none", card("CORS rules"));
+  await auditWidths();
+});

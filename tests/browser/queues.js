@@ -1,5 +1,6 @@
 // The page of the queues. It comes late, because the first message adds a keyspace.
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import {
   auditWidths,
   card,
@@ -102,4 +103,31 @@ await claim("many queues and bindings are read a page at a time", async () => {
   await page.goto(`${places.dev}#queues?exchange=amq.fanout`);
   await press("Next bindings");
   await see("many-159", card("Bindings"));
+});
+
+await claim("columns sort by their figures, and a queue shows its traffic", async () => {
+  for (const [name, bytes] of [
+    ["by-a", 2000],
+    ["by-b", 30],
+    ["by-c", 500],
+  ])
+    await redis("QUEUE.PUT", name, "x".repeat(bytes));
+  await page.goto(`${places.dev}#queues?prefix=by-`);
+  for (const order of [/by-b.*by-c.*by-a/, /by-a.*by-c.*by-b/, /by-a.*by-b.*by-c/]) {
+    await press("Sort these rows by Size");
+    await see(order, card("Queues"));
+  }
+  await redis("QUEUE.CREATE", "read");
+  await redis("EXCHANGE.BIND", "amq.topic", "read", "<i>.#");
+  const reader = spawn(places.consume[0], places.consume.slice(1));
+  try {
+    await redis("QUEUE.PUT", "read", "x");
+    await page.goto(`${places.dev}#queues?name=read`);
+    await see("<b>reader", card("Consumers"));
+    await see("<i>.#", card("Bindings"));
+    await see(/^1unacked$/, card("Messages"));
+    await auditWidths();
+  } finally {
+    reader.kill();
+  }
 });

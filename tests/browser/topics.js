@@ -84,3 +84,18 @@ await claim(
   },
   /404/,
 );
+
+await claim("the groups of all topics are listed, with the largest lag first", async () => {
+  for (const [topic, offset] of [
+    ["lag-a", 1],
+    ["lag-b", 0],
+  ]) {
+    await redis("TOPIC.CREATE", topic, "PARTITIONS", 1);
+    await redis("TOPIC.APPEND", topic, "x");
+    await redis("TOPIC.COMMIT", topic, "billing", `0:${offset}`);
+  }
+  await page.goto(`${places.dev}#topics`);
+  await press("Consumer groups");
+  await see(/lag-b.*lag-a/, card("Consumer groups"));
+  await auditWidths();
+});

@@ -16,6 +16,7 @@
 #include "edge/proxy/node/board.h"
 #include "edge/s3/door.h"
 #include "edge/s3/links.h"
+#include "edge/s3/rules_route.h"
 #include "runtime/epoll/system.h"
 #include "runtime/sandbox/launcher.h"
 #include "service/cluster/health/limits.h"
@@ -456,6 +457,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
     host.settings.http.openapi_paths = admin_openapi_paths();
     host.settings.http.feature_routes.emplace_back(
         std::bind_front(edge_s3::add_link_route, host.settings.s3.address.port));
+    host.settings.http.feature_routes.emplace_back(edge_s3::add_rules_route);
     for (size_t* of_node :
          {&host.settings.http.connections_max, &host.settings.http.buffers_bytes_max})
         *of_node = (*of_node + opened_.size() - 1) / opened_.size();

@@ -2,6 +2,7 @@
 #include "edge/http/door.h"
 
 #include "base/ascii.h"
+#include "edge/http/api.h"
 #include "edge/management/handlers.h"
 
 namespace asterias::edge_management {
@@ -244,6 +245,41 @@ port::Task<Response> serve(Shared& shared, edge_http::Request& request) {
     co_return refusal;
 }
 
+// Returns the consumers or the bindings of a queue as a JSON array.
+Job<std::string> rows_about(Visit& visit, std::string queue, bool wants_consumers) {
+    CO_TRY(check_user(visit, Manage));
+    const queue::Name name = queue::Name::of(Bytes::copy(queue));
+    if (!visit.sees(name.host)) co_return not_authorised("this user may not use the virtual host");
+    visit.vhost = name.host;
+    visit.names = {name.local};
+    if (wants_consumers) {
+        const json::Array rows = CO_TRY(co_await consumers_of(visit, visit.full_name(name.local)));
+        co_return rows.text();
+    }
+    const Response rows = CO_TRY(co_await list_queue_bindings(visit));
+    co_return rows.body.str();
+}
+
+// Serves the HTTP port. The references outlive the task.
+port::Task<Response> serve_about_queue(std::shared_ptr<std::optional<Shared>> kept,
+                                       bool wants_consumers, edge_http::Calls& calls,
+                                       edge_http::Request& request) {
+    if (auto refusal = edge_http::check_query(request, {"name"})) co_return std::move(*refusal);
+    const std::string name = std::exchange(request.query, {})["name"];  // it is no filter
+    edge::Call call;
+    call.commands.push_back(api::QueueInfo{name});
+    const edge::Answer answer = co_await calls.run(request, std::move(call));
+    if (answer.failed()) co_return edge_http::response_of(answer);
+    std::optional<Shared>& shared = *kept;
+    Visit visit(shared ? *shared : shared.emplace(Shared{calls.gateway()}), request);
+    const Checked<std::string> rows = co_await rows_about(visit, name, wants_consumers);
+    if (rows)
+        co_return edge_http::json_response(json::Object().add("items", json::Raw{*rows}).text());
+    const Failure& failure = rows.error();
+    if (failure.status == 401) co_return edge_http::problem(403, "NOPERM " + failure.reason);
+    co_return edge_http::problem(failure.status, "ERR " + failure.reason);
+}
+
 // Wraps the server, so that the node does not take it for the server of its HTTP port.
 class ManagementDoor final : public edge::Door {
 public:
@@ -270,6 +306,12 @@ private:
 };
 
 }  // namespace
+
+void add_queue_routes(edge_http::Api& api) {
+    const auto shared = std::make_shared<std::optional<Shared>>();
+    api.add("/v1/queue/consumers", "GET", std::bind_front(serve_about_queue, shared, true));
+    api.add("/v1/queue/bindings", "GET", std::bind_front(serve_about_queue, shared, false));
+}
 
 std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge_http::Options options) {
     options.guard = gateway.options.guard;

@@ -226,7 +226,8 @@ DevDashboard::DevDashboard(port::Shard& shard, LocalCluster& cluster, edge_http:
     door.add({"/v1/admin/*", "GET, POST", Rule::Operator, pass_on});
     for (const char* path : {"/v1/command", "/v1/transaction", "/v1/login"})
         door.add({path, "POST", Rule::Data, pass_on});
-    for (const char* path : {"/v1/whoami", "/v1/file/link"})
+    for (const char* path : {"/v1/whoami", "/v1/file/link", "/v1/file/rules", "/v1/queue/consumers",
+                             "/v1/queue/bindings"})
         door.add({path, "GET", Rule::Data, pass_on});
     door.add({"/v1/login/oidc", "GET, POST", Rule::Login, pass_on});
     sampler_.note({"good", "The cluster started"});

@@ -8,6 +8,7 @@ import os
 import re
 import shlex
 import subprocess
+import sys
 
 import pytest
 from _cli import Background, port_flags
@@ -17,6 +18,12 @@ from _users import configure_users
 pytestmark = pytest.mark.long
 
 PASSWORD = "pass:wörd"
+CONSUME = """
+import pika, sys
+channel = pika.BlockingConnection(pika.URLParameters(f"amqp://127.0.0.1:{sys.argv[1]}")).channel()
+channel.basic_consume("read", print, consumer_tag="<b>reader")
+channel.start_consuming()
+"""
 SOAK = pytest.mark.soak(
     "dashboard", npm="tests/browser", shows="axe-core accepts every page, both wide and narrow"
 )
@@ -31,7 +38,8 @@ def test_every_page_and_button_works(start_cluster, form):
     flags, (_, http, peer) = port_flags(3)
     etcd, dashboard = free_ports(4)[::3]
     flags += [f"--etcd-port={etcd}", f"--dashboard-port={dashboard}"]
-    flags.append(f"--s3-port={free_ports(3)[0]}")
+    s3, amqp = free_ports(6)[::3]
+    flags += [f"--s3-port={s3}", f"--amqp-port={amqp}"]
     steady = os.environ | {"ASTERIAS_BALANCE": "repair"}  # only the cases move leaders
     data = f"--data={locked.directory}"
     join = [ASTERIAS, "serve", f"{data}/joined", "--zone=east", f"--join=127.0.0.1:{peer}"]
@@ -42,6 +50,8 @@ def test_every_page_and_button_works(start_cluster, form):
             "locked": "http://%s:%d/" % locked.nodes[0].http,
             "join": join + port_flags()[0],
             "password": PASSWORD,
+            "s3": f"http://127.0.0.1:{s3}/",
+            "consume": [sys.executable, "-c", CONSUME, str(amqp)],
             "etcd": f"http://127.0.0.1:{etcd}/v3/",
         }
         line = ["node", ROOT / "tests/browser/run.js", json.dumps(places)]

@@ -160,6 +160,8 @@ QUERIES = {
     **dict.fromkeys("/v1/queue/info /v1/queue/peek /v1/exchange/bindings".split(), "?name=own:k"),
     "/v1/queue/put": "?name=own:k",
     "/v1/file/link": "?path=own/k",
+    "/v1/file/rules": "?bucket=own",
+    **dict.fromkeys(("/v1/queue/consumers", "/v1/queue/bindings"), "?name=own:k"),
     "/v1/topic/list": "?prefix=own",
     **{f"/v1/topic/{verb}": "?name=own" for verb in ("append", "read", "info", "groups")},
     "/v1/exchange/publish": "?name=own:k&routing_key=a",

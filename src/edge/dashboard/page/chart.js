@@ -49,10 +49,11 @@ export function sparkline(figureOf) {
 }
 
 // `series` maps names to functions that take a point. The scale ends at `least` or above.
-export function chart({ title, series, format, least, hint }) {
-  const { points } = live;
+// Without `own` points, the chart shows the samples of the cluster.
+export function chart({ title, series, format, least, hint, own }) {
+  const points = own ?? live.points;
   const fields = Object.keys(series);
-  const now = live.sample.total;
+  const now = own?.at(-1) ?? live.sample.total;
   const span = Math.min(WINDOW_MS, Math.max(20e3, now.at - (points[0] ?? now).at));
   const peak = Math.max(
     0,

@@ -1,5 +1,6 @@
 // The buckets, the files and folders in one of them, and one file with its preview and versions.
 import { runIn } from "./api.js";
+import { rulesPage } from "./bucket_rules.js";
 import { escaped, identity, shown } from "./bytes.js";
 import { h } from "./dom.js";
 import {
@@ -28,9 +29,9 @@ import {
   trouble,
 } from "./parts.js";
 import { previewCard } from "./preview.js";
-import { param } from "./route.js";
+import { param, textParam } from "./route.js";
 import { Source } from "./source.js";
-import { at, existing, nameLink, small, stored, visit } from "./stored.js";
+import { at, existing, goTo, nameLink, small, stored, visit } from "./stored.js";
 import { isInUse } from "./stream.js";
 import { baseOf, download, edited, folderOf, upload } from "./transfer.js";
 
@@ -144,6 +145,7 @@ function folderPage(typed) {
   const rows = page ? [...page.folders.map(folderRow), ...page.files.map(fileRow)] : [];
   const tools = page && [
     button("Upload", () => upload(folder, refresh), { kind: "primary" }),
+    button("Rules", () => goTo({ rules: escaped(folder).split("/")[0] })),
     button("Delete all", () => deleteFolder(folder, refresh)),
   ];
   const isSearch = identity(folder) !== identity(prefix);
@@ -179,7 +181,10 @@ const bucketRow = ({ name, files, bytes, versioning = "off", arrivals, notificat
   arrivals.length + notifications.length
     ? [...arrivals.map(arrivalLine), ...notifications.map(eventLine)]
     : "–",
-  actions(small("Delete", name, () => deleteBucket(name, () => buckets.refresh()))),
+  actions(
+    small("Rules", name, () => goTo({ rules: name })),
+    small("Delete", name, () => deleteBucket(name, () => buckets.refresh())),
+  ),
 ];
 
 function bucketsPage() {
@@ -215,6 +220,7 @@ function bucketsPage() {
 }
 
 export function filesPage() {
+  if (param("rules")) return h("div.stack.titled", rulesPage(textParam("rules")));
   const [path, prefix] = [param("path"), param("prefix")];
   return h("div.stack.titled", path ? filePage(path) : prefix ? folderPage(prefix) : bucketsPage());
 }

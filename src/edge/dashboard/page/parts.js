@@ -1,7 +1,8 @@
 // What all pages are made of: cards, tables, buttons, dialogs.
-import { h } from "./dom.js";
+import { h, redraw } from "./dom.js";
 import { explain, sentence } from "./format.js";
 import { go, here, link, textParam } from "./route.js";
+import { sorted } from "./sorting.js";
 
 const ICONS = {
   overview: "M3 12h4l3-8 4 16 3-8h4",
@@ -81,10 +82,29 @@ export const facts = (pairs) =>
     Object.entries(pairs).map(([name, value]) => h("div", h("dt", name), h("dd", value))),
   );
 
+const orders = new Map(); // from the label of a table to { name, direction }
+const NEXT_DIRECTION = { none: "ascending", ascending: "descending", descending: "none" };
+
+function columnHead(label, name, canSort) {
+  if (!canSort || !name || name === "Actions") return h("th", { scope: "col" }, name);
+  const direction = orders.get(label)?.name === name ? orders.get(label).direction : "none";
+  const onclick = () => {
+    orders.set(label, { name, direction: NEXT_DIRECTION[direction] });
+    redraw();
+  };
+  const title = `Sort these rows by ${name}`;
+  return h(
+    "th",
+    { scope: "col", "aria-sort": direction },
+    h("button.sort", { type: "button", title, "aria-label": title, onclick }, name),
+  );
+}
+
 export function table(label, columns, rows) {
+  const { name: by, direction } = orders.get(label) ?? {};
   const head = h(
     "tr",
-    columns.map((name) => h("th", { scope: "col" }, name)),
+    columns.map((name) => columnHead(label, name, rows.length > 1)),
   );
   const body = rows.map((cells) =>
     h(
@@ -95,7 +115,7 @@ export function table(label, columns, rows) {
   return h(
     "div.scroll",
     { tabindex: 0, role: "group", "aria-label": label },
-    h("table", h("thead", head), h("tbody", body)),
+    h("table", h("thead", head), h("tbody", sorted(body, columns.indexOf(by), direction))),
   );
 }
 

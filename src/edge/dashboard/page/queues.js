@@ -29,6 +29,7 @@ import {
   purgeQueue,
   retryDeadLetters,
 } from "./queue_dialogs.js";
+import { consumersCard, notePoint, queueCharts, sources, sourcesCard } from "./queue_traffic.js";
 import { go, here, param } from "./route.js";
 import { Source } from "./source.js";
 import {
@@ -60,6 +61,7 @@ const list = new Source(async (isUsed, prefix, after) => {
 const chosen = new Source(async (name) => {
   const info = await runIn(0)("QUEUE.INFO", name);
   measure([info]);
+  notePoint(info, rates);
   return info;
 });
 
@@ -69,7 +71,7 @@ const peeked = new Source(
   Number.POSITIVE_INFINITY,
 );
 
-const refreshChosen = () => Promise.all([chosen.refresh(), peeked.refresh()]);
+const refreshChosen = () => Promise.all([chosen.refresh(), peeked.refresh(), sources.refresh()]);
 const fullBadge = ({ full }) => full === 1 && [" ", badge("warning", "full")];
 
 const figuresOf = (one) => ({
@@ -165,7 +167,14 @@ function queuePage(name) {
     crumbs([at(), "Queues"]),
     heading(shown(name), ["A queue", info && fullBadge(info)], tools),
     trouble(known.error),
-    info && [card("Figures", null, facts(figuresOf(info))), messagesCard(name), settingsCard(info)],
+    info && [
+      card("Figures", null, facts(figuresOf(info))),
+      queueCharts(info),
+      messagesCard(name),
+      consumersCard(info),
+      sourcesCard(name),
+      settingsCard(info),
+    ],
   ];
 }
 

@@ -46,8 +46,12 @@ export class Rates {
     this.#known = new Map(named.map(([name, value]) => [name, next(this.#known.get(name), value)]));
   }
 
+  perSecond(name) {
+    return this.#known.get(identity(name))?.perSecond;
+  }
+
   of(name) {
-    const perSecond = this.#known.get(identity(name))?.perSecond;
+    const perSecond = this.perSecond(name);
     return perSecond === undefined ? "–" : rate(perSecond);
   }
 }

@@ -20,7 +20,7 @@ import {
 import { readRecordsAgain, recordsCard } from "./records.js";
 import { link, param } from "./route.js";
 import { Source } from "./source.js";
-import { Rates, at, existing, nameLink, small, stored, visit } from "./stored.js";
+import { Rates, at, existing, goTo, nameLink, small, stored, visit } from "./stored.js";
 import { isInUse } from "./stream.js";
 import {
   createTopic,
@@ -33,6 +33,7 @@ import {
 } from "./topic_dialogs.js";
 
 const GROUPS = 25;
+const [ALL_GROUPS, TOPICS_SEARCHED] = [200, 200]; // for a page of all groups
 const PARTITIONS = 64;
 const GROUP_ROWS_MAX = 65536; // topic-group-rows-max
 const STATES = { Empty: "no members", Stable: "stable", Dead: "deleted" };
@@ -55,10 +56,28 @@ const chosen = new Source(async (name) => {
   return info;
 });
 
-const groups = new Source((name, partitions, start) => {
+function groupsOf(name, partitions, start, length) {
   const read = (after, most) => run("TOPIC.GROUPS", name, "AFTER", after, "COUNT", most);
-  return pageOf(read, start, Math.min(GROUPS, Math.floor(GROUP_ROWS_MAX / partitions) - 1));
-});
+  return pageOf(read, start, Math.min(length, Math.floor(GROUP_ROWS_MAX / partitions) - 1));
+}
+
+const groups = new Source((name, partitions, start) => groupsOf(name, partitions, start, GROUPS));
+
+// A page ends after the topic that fills it. A topic that was deleted meanwhile has no groups.
+const allGroups = new Source(async (isUsed, prefix, after) => {
+  if (!isUsed) return { rows: [] };
+  const topics = await pageOf(below("TOPIC.LIST", prefix), after, TOPICS_SEARCHED);
+  const rows = [];
+  for (const { name, partitions } of topics.rows) {
+    const found = await groupsOf(name, partitions, "", ALL_GROUPS).catch((error) => {
+      if (error.code !== "NOTFOUND") throw error;
+      return { rows: [] };
+    });
+    rows.push(...found.rows.map((one) => ({ ...one, topic: name, hasMore: !!found.next })));
+    if (rows.length >= ALL_GROUPS && name !== topics.rows.at(-1).name) return { rows, next: name };
+  }
+  return { rows, next: topics.next };
+}, 5e3);
 
 const chosenGroup = new Source((name, group) => run("TOPIC.GROUPS", name, "GROUP", group));
 
@@ -188,6 +207,38 @@ function groupPage(name, group) {
   ];
 }
 
+function allGroupsPage() {
+  const { value: page, error } = allGroups.get(
+    isInUse("@topics"),
+    param("prefix"),
+    param("after"),
+    visit,
+  );
+  const row = (one) => [
+    nameLink({ name: one.topic, group: one.name }, one.name),
+    [
+      nameLink({ name: one.topic }, one.topic),
+      one.hasMore && [" ", badge("note", "has more groups")],
+    ],
+    ...Object.values(groupFigures(one)),
+  ];
+  const rows = page?.rows.toSorted((a, b) => b.lag - a.lag).map(row);
+  return [
+    crumbs([at(), "Topics"]),
+    heading("Consumer groups", "The lag of each group in each topic, with the largest first."),
+    trouble(error),
+    card(
+      "Consumer groups",
+      pageButtons("topics", page?.next),
+      searchForm("prefix", "Topics begin with", "orders", { after: "" }),
+      rows?.length > 0 &&
+        table("List of all groups", ["Group", "Topic", "State", "Members", "Lag"], rows),
+      rows?.length === 0 &&
+        empty("No group reads these topics", "A group appears when it has committed an offset."),
+    ),
+  ];
+}
+
 function listPage() {
   const { value: page, error } = list.get(
     isInUse("@topics"),
@@ -201,6 +252,7 @@ function listPage() {
     heading(
       "Topics",
       "Logs of records, and how far their consumer groups have read.",
+      button("Consumer groups", () => goTo({ lag: 1 })),
       button("Create a topic", createTopic, { kind: "primary" }),
     ),
     trouble(error),
@@ -216,6 +268,7 @@ function listPage() {
 }
 
 export function topicsPage() {
+  if (param("lag")) return h("div.stack.titled", allGroupsPage());
   const [name, group] = [param("name"), param("group")];
   return h(
     "div.stack.titled",
