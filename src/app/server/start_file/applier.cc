@@ -112,7 +112,7 @@ std::string Applier::trouble() const {
 // The output names users and buckets, which not every reader of findings may see.
 std::vector<admin::Finding> Applier::findings() const {
     if (failure_.empty()) return {};
-    return {{admin::FindingCode::RestorePaused,
+    return {{admin::FindingCode::ApplyFailing,
              "the file " + parts_.settings.apply + " cannot be applied",
              "The log of the node names the line and the reason. Correct the file; the node tries "
              "again within a minute"}};
