@@ -170,8 +170,11 @@ Result<port::Address> connect(const Options& options, const File& file, int& exi
         for (const auto& [name, user] : file.state.at("user"))
             if (borrowed.empty() && is_administrator(user))
                 log_in_as(borrowed = name, user["password"]);
-    const auto address = door_of(options.access.nodes, {"apply", "--node", options.json});
+    const Caller caller{"apply", "--node", options.json};
+    const auto address = door_of(options.access.nodes, caller);
     if (!address) return failure_of(exit_code = address.error());
+    if (const auto alive = http_ask(*address, "GET", "/livez", seconds(20)); !alive)
+        return failure_of(exit_code = unreachable(alive.error(), caller));
     if (borrowed.empty()) return *address;
     const json::Value known = TRY(
         Cluster(*address, file.state, false).get("user", {{"prefix", borrowed}, {"limit", "1"}}));
