@@ -396,7 +396,8 @@ std::vector<Parameter> with_settings(std::vector<Parameter> all) {
          adopt_parameter(),
          {.name = "script_timeout",
           .type = Type::Time,
-          .help = "Time for each of its scripts, or 0 for a tenth of the setting script-timeout"},
+          .help =
+              "Time for each of its scripts, or 0 for a fifteenth of the setting script-timeout"},
          {.name = "paused",
           .type = Type::Switch,
           .help = "End its connections, and refuse its logins",

@@ -53,7 +53,7 @@ struct Context {
         const auto all = static_cast<uint32_t>(options.script_timeout / milliseconds(1));
         if (user.application() == 0) return all;
         const uint32_t own = user.account->user.application.script_ms;
-        return own != 0 ? own : std::max(all / 10, std::min(all, 1000U));
+        return own != 0 ? own : std::max(all / 15, std::min(all, 1000U));
     }
     kv::TranslateLimits limits(const User& user) const {
         return {options.key_bytes_max, options.value_bytes_max,

@@ -40,7 +40,7 @@ void TimedHost::spend(uint64_t work) {
                  "ran for more than " + std::to_string(limits.script_timeout_ms) +
                  " ms (script-timeout). Let it do less at a time, or raise the setting" +
                  (scope == 0 ? ""
-                             : ". An application gets a tenth of it, unless asterias app set "
+                             : ". An application gets a fifteenth of it, unless asterias app set "
                                "--script-timeout gives it another time"))};
 }
 
