@@ -232,15 +232,17 @@ def test_a_keyspace_under_a_new_name_stays_out_of_applications(start_cluster, tm
 def test_each_connection_to_the_outside_is_known_to_rest():
     """Before you add a file here, make sure that it connects to nothing in a paused restore."""
     sources = [one for layer in ("edge", "service") for one in ROOT.glob(f"src/{layer}/**/*.cc")]
+    sources += ROOT.glob("src/edge/**/*.h")
     dialling = {
         str(one.relative_to(ROOT / "src"))
         for one in sources
         if not re.search("_test|_fuzz", one.name)
-        and re.search(r"\bconnect_(plain|tls)\(", one.read_text())
+        and re.search(r"\bconnect_(plain|tls)\(|EndpointClient", one.read_text())
     }
     assert dialling == {
         # Their workers rest.
         *("edge/certificate/client.cc", "edge/mqtt/bridge/crossing.cc", "edge/trace/exporter.cc"),
+        *("edge/file/webhooks.h", "edge/shared/http_client.h", "edge/shared/http_client.cc"),
         # They obey names::Copy::is_paused.
         *("edge/proxy/parts.cc", "edge/sql/door.cc", "service/names/checker.cc"),
         "edge/site/link.cc",  # a paused cluster has no other site

@@ -388,6 +388,9 @@ PAGES: dict[str, Sequence[str]] = {
     **{f"/v1/{name}": [""] for name in "secure site status transaction transactions".split()},
     **{f"/v1/{name}": [""] for name in "backup certificate identity upgrade user verify".split()},
     **dict.fromkeys("/metrics /metrics/queues /metrics/topics /v1/why /v1/events".split(), ["+"]),
+    "/v1/login/oidc": [""],
+    "/v1/file/rules": ["bucket=shop"],
+    **{f"/v1/queue/{name}": ["name=shop:jobs"] for name in ("consumers", "bindings")},
     "/metrics/why": [""],
     "/v1/pause": ["", "obstacles=1"],
     **{f"/v1/service/{name}": ["+"] for name in ("list", "find", "watch")},
@@ -476,7 +479,7 @@ def test_no_page_shows_the_things_of_another_application(site: Site) -> None:
             if query.startswith("+"):
                 assert "shop" in site.page("shop", target)[1], target
             status, text = site.page("blog", target)
-            if "shop" in text or (status == 200 and "name=shop" in target):
+            if "shop" in text or (status == 200 and re.search("(name|bucket)=shop", target)):
                 leaks.append(target)
     assert leaks == []
 
