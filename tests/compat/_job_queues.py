@@ -29,6 +29,7 @@ def is_listening():
 
 async def relay(address, tls, password):
     """The suites cannot log in, so this opens TLS and sends the password for each connection."""
+    tasks = []  # the event loop has only weak references
 
     async def copy(reader, writer):
         with contextlib.suppress(OSError), contextlib.closing(writer):
@@ -37,6 +38,7 @@ async def relay(address, tls, password):
                 await writer.drain()
 
     async def serve(from_client, to_client):
+        tasks.append(asyncio.current_task())
         from_node, to_node = await asyncio.open_connection(*address, ssl=tls)
         to_node.write(encode("AUTH", password))
         assert await from_node.readline() == b"+OK\r\n"

@@ -10,15 +10,28 @@ from samples.sample import ITEMS, RedisSample, patiently
 
 class Flows(RedisSample):
     keyspaces = ("@flows",)
+    refusals = 0
 
     def run(self, name: str, run: str) -> Any:
         """The run, when it has ended."""
-        return json.loads(poll(lambda: self.call("FLOW.WAIT", name, run, 1000), PATIENCE, name))
+
+        def ended() -> Any:
+            found = self.call("FLOW.WAIT", name, run, 1000)
+            if not found and b"is full" in self.call("FLOW.SHOW", name, run):
+                self.refusals += 1
+            return found
+
+        return json.loads(poll(ended, PATIENCE, name))
+
+    def silent_refusals(self) -> int:
+        """A run that has begun just before the disk was full repeats its step."""
+        return self.refusals
 
     def write(self, item: str) -> None:
         step = {"transaction": [["SET", "of-flow", "${run.id}"]]}
         self.call("FLOW.START", "items", definition(step), "ID", item)
-        assert self.run("items", item)["state"] == "completed"
+        run = self.run("items", item)
+        assert run["state"] == "completed", run
 
     def read(self) -> set[str]:
         return {run["id"] for run in json.loads(self.call("FLOW.LIST", "NAME", "items"))["runs"]}
