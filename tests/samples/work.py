@@ -17,7 +17,7 @@ class Flows(RedisSample):
 
         def ended() -> Any:
             found = self.call("FLOW.WAIT", name, run, 1000)
-            if not found and b"is full" in self.call("FLOW.SHOW", name, run):
+            if not found and "is full" in self.call("FLOW.SHOW", name, run):
                 self.refusals += 1
             return found
 

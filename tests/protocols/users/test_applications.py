@@ -389,8 +389,6 @@ PAGES: dict[str, Sequence[str]] = {
     **{f"/v1/{name}": [""] for name in "backup certificate identity upgrade user verify".split()},
     **dict.fromkeys("/metrics /metrics/queues /metrics/topics /v1/why /v1/events".split(), ["+"]),
     "/v1/login/oidc": [""],
-    "/v1/file/rules": ["bucket=shop"],
-    **{f"/v1/queue/{name}": ["name=shop:jobs"] for name in ("consumers", "bindings")},
     "/metrics/why": [""],
     "/v1/pause": ["", "obstacles=1"],
     **{f"/v1/service/{name}": ["+"] for name in ("list", "find", "watch")},
