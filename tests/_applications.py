@@ -2,7 +2,9 @@
 import contextlib
 import urllib.parse
 
+import _etcd
 import _kafka
+import _mqtt
 import _s3
 import pika
 from _resp import attempt
@@ -28,6 +30,14 @@ class App:
 
     def amqp(self):
         return pika.BlockingConnection(pika.URLParameters(self.variables["AMQP_URL"]))
+
+    def etcd(self):
+        routes, login = _etcd.Routes(self.node.etcd), (self.name, self.password)
+        token = poll(lambda: routes.login(*login), PATIENCE, "a token", ignoring=_etcd.Refused)
+        return _etcd.Routes(self.node.etcd, token)
+
+    def mqtt(self):
+        return _mqtt.eventually(self.node.mqtt, login=(self.name, self.password))
 
     @contextlib.contextmanager
     def kafka(self):

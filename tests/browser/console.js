@@ -1,5 +1,6 @@
 // The overview of the whole cluster, addresses, clients, rights, applications and restricted users.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import {
@@ -181,6 +182,21 @@ await claim(
     await press("Retire kiosk");
     await confirm("Retire");
     await see("Retired the old secrets of kiosk");
+    const [program, , data] = places.join;
+    const env = { ASTERIAS_PASSWORD: places.password, ASTERIAS_BACKUP_PASSPHRASE: "open sesame" };
+    const login = ["--user=ann", "--node", new URL(places.locked).host];
+    const backup = (...words) => execFileSync(program, ["backup", ...words, ...login], { env });
+    backup("schedule", `${data.slice("--data=".length)}-kiosk`);
+    backup("now");
+    await press("Restore kiosk");
+    await audit();
+    await confirm("Restore", {
+      Moment: "latest",
+      "Into the application": "kiosk",
+      "Passphrase of the backups": env.ASTERIAS_BACKUP_PASSPHRASE,
+    });
+    await see("Restored the application kiosk", card("Restore of kiosk"));
+    backup("schedule", "--off");
     await press("Delete kiosk");
     await confirm("Delete", { "Type its name to confirm": "kiosk" });
     await see("There is no application");

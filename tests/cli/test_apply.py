@@ -132,6 +132,13 @@ def test_all_obstacles_are_reported_before_any_change(node, file):
     assert asterias(node, "apply", "--export") == before
 
 
+def test_a_dry_run_finds_the_secrets_of_another_user(node, file):
+    asterias(node, "apply", file)
+    file.write_text("[app.two]\npassword.env = 'SHOP'\naccess-key = 'ann'\nsecret-key.env = 'SHOP'")
+    refusal = asterias(node, "apply", file, "--dry-run", *as_root(file), code=REFUSED)
+    assert_contains(refusal, "shop has the same password", "ann has this access key")
+
+
 def test_each_mistake_names_its_line(file):
     mistakes = {
         "topics.a = {}": "did you mean topic?",
@@ -150,6 +157,7 @@ def test_each_mistake_names_its_line(file):
         "bucket.B = {}": "lower-case",
         "bucket.one.policy = '{\"Statement\": 1}'": "tatement",
         "exchange.e = { type = 'topic', bindings = ['q'] }": "a list such as",
+        "exchange.'@v/e' = { type = 'topic', bindings = [{ queue = 'q' }] }": "write @v/q",
         "policy.p = { pattern = '(', definition = { max-length = 1 } }": "pattern",
         "route.web = { service = 'web', colour = 1 }": "colour",
         "backup.keep = '6m'": "units",

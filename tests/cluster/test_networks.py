@@ -17,6 +17,7 @@ from _resp import Error, Resp
 from _sandbox import GATEWAY, Network
 from _secure import SecureCluster
 from _tap import PATIENCE, poll
+from _users import add_user, order
 from confluent_kafka.admin import AdminClient
 
 REDIS, SLOTS, SENTINEL, KAFKA, ETCD = PORTS = 6379, 7379, 26379, 9092, 2379
@@ -126,6 +127,12 @@ def test_one_public_address_serves_the_whole_cluster():
         assert slots.set("k", "v") and list(slots.scan_iter()) == [b"k"]
         sentinel = redis.Sentinel([(HOST, published(entrance, SENTINEL))])
         assert sentinel.discover_master("mymaster") == (HOST, published(entrance, REDIS))
+        add_user(cluster.nodes[1], "root", "--role", "admin")
+        made = order(cluster.nodes[1], "app", "create", "shop", "--host", HOST)["variables"]
+        assert made["KAFKA_BOOTSTRAP_SERVERS"] == kafka
+        own = redis.from_url(made["REDIS_URL"]).get_connection_kwargs()["password"]
+        slots = redis.RedisCluster(HOST, published(entrance, SLOTS), password=own)
+        assert slots.set("own", "v") and list(slots.scan_iter()) == [b"own"]
 
 
 def test_optional_tls_still_needs_a_login(start_cluster):

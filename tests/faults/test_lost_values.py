@@ -1,4 +1,6 @@
 """A value that no replica can read stops neither backups, nor size limits, nor retention."""
+import os
+
 import _kafka
 import pytest
 from _cli import CHECK_FAILED, DONE, REFUSED, asterias, await_why, finished, told
@@ -9,6 +11,7 @@ from _packs import append, packs_of, place_of, stop, upload
 from _sites import Standby, await_copy, site
 from _tap import PATIENCE, poll
 from _topics import is_error, read, read_all, values
+from _users import close, logged_in, operate, order
 
 pytestmark = pytest.mark.cluster(nodes=1, options=PATIENT)
 
@@ -121,3 +124,22 @@ def test_a_standby_with_a_lost_value_refuses_a_planned_switch(cluster, node, sta
     await_why(standby.nodes[0], CHECK_FAILED, "Do not delete this data at the primary")
     assert "is damaged" in asterias(standby.nodes[0], "site", "promote", code=REFUSED)
     site(standby, "promote", "--allow-missing")
+
+
+def test_an_application_keeps_the_data_that_its_backup_lacks(cluster, node, tmp_path):
+    records, lost = append(node, 3), os.urandom(2**20)
+    surely(node, "FILE.CREATE", "shop")
+    surely(node, "FILE.PUT", "shop/a", lost)
+    lose(cluster, lost, records[1])
+    close(cluster)
+    order(node, "app", "create", "shop", "--names", "topic:orders", "--adopt")
+    assert operate(node, "backup", tmp_path).returncode == CHECK_FAILED
+    words = "restore", tmp_path, "--app", "shop", "--id", "latest", "--yes"
+    with logged_in(node, "root") as root:
+        root.call("FILE.PUT", "shop/a", "newer")
+        refusal = operate(node, *words).stderr
+        assert root.call("FILE.GET", "shop/a") == b"newer"
+        for part in "nothing was changed", "shop/a", "offsets 1 to 1 of partition 0 of orders":
+            assert part in refusal
+        assert operate(node, *words, "--partial").returncode == CHECK_FAILED
+        assert root.call("FILE.GET", "shop/a") == b"newer"

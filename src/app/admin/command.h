@@ -102,6 +102,7 @@ struct AdminTarget {
     bool is_encrypted = false;                  // the request came over TLS
     std::function<edge::Gateway*()> gateway{};  // of shard 0, or null once the node is stopping
     std::function<bool()> clients_need_tls{};
+    std::function<Result<json::Object>(const Arguments&)> restore_application{};
 };
 
 // Errors: InvalidArgument, NotFound, Conflict (refused), Timeout and Closed (the change may have

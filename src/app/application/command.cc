@@ -422,6 +422,28 @@ std::vector<Parameter> deletion_parameters() {
              .http_only = true}};
 }
 
+Operation restore_step(const char* name, const char* help, decltype(Operation::handler) handler) {
+    return {.name = name,
+            .help = help,
+            .changes = true,
+            .http_only = true,
+            .parameters = {application_name()},
+            .handler = handler};
+}
+
+Operation restore_operation() {
+    Operation start =
+        restore_step("restore", "Let this node run asterias restore --app on the scheduled backups",
+                     application::restore);
+    start.parameters.insert(
+        start.parameters.end(),
+        {{.name = "to", .help = "Moment to which the application goes back"},
+         {.name = "as", .help = "Name of a paused copy"},
+         {.name = "replace", .type = Type::Flag, .help = "Confirm that present data is replaced"},
+         {.name = "passphrase", .help = "Passphrase of the backups", .secret = true}});
+    return start;
+}
+
 }  // namespace
 
 AdminCommand app_command() {
@@ -439,69 +461,71 @@ AdminCommand app_command() {
     const Parameter overlap{.name = "overlap",
                             .type = Type::Flag,
                             .help = "Let the old secrets work until asterias app retire"};
-    return {
-        .name = "app",
-        .help = "Give each application its own login, data and quota",
-        .patience = seconds(120),
-        .operations = {
-            {.name = "create",
-             .help = "Create an application, and print its environment variables",
-             .footer = "It gets a user, 16 Redis databases, a virtual host, a bucket and a "
-                       "prefix for topics.\n"
-                       "Example: asterias app create shop --quota 10GiB",
-             .changes = true,
-             .parameters = with_variable_parameters(with_settings({dry_run_flag()})),
-             .handler = application::create,
-             .run = run_creation},
-            {.name = "list",
-             .help = "List the applications with what each one uses",
-             .footer = "Example: asterias app list",
-             .parameters = {application_name(false), after},
-             .handler = application::list,
-             .print = print_applications},
-            {.name = "plan",
-             .help = "List the obstacles to the creation or the deletion of an application",
-             .http_only = true,
-             .parameters = {{.name = "create", .help = "Name of the application to create"},
-                            {.name = "delete", .help = "Name of the application to delete"},
-                            names_parameter(),
-                            adopt_parameter()},
-             .handler = application::plan},
-            {.name = "set",
-             .help = "Change the settings of an application",
-             .footer = "Example: asterias app set shop --quota 50GiB",
-             .changes = true,
-             .parameters = with_settings({host_parameter(), owns_sql, upgrade}),
-             .handler = application::change,
-             .print = print_changed},
-            {.name = "password",
-             .help = "Replace all secrets of an application, and print its variables again",
-             .footer = "Example: asterias app password shop",
-             .changes = true,
-             .parameters = with_variable_parameters({application_name(), overlap}),
-             .handler = application::renew_secrets,
-             .run = run_renewal},
-            {.name = "retire",
-             .help = "End the old secrets after app password --overlap",
-             .footer = "Example: asterias app retire shop",
-             .changes = true,
-             .parameters = {application_name()},
-             .handler = application::retire_secrets,
-             .print = print_retired},
-            {.name = "clear",
-             .help = "Delete the keys, queues and topics of a paused application, for its restore",
-             .changes = true,
-             .http_only = true,
-             .parameters = {application_name()},
-             .handler = application::clear},
-            {.name = "delete",
-             .help = "Delete an application with all its data",
-             .footer = "If the command is interrupted, repeat it.\n"
-                       "Example: asterias app delete shop --yes",
-             .changes = true,
-             .parameters = deletion_parameters(),
-             .handler = application::erase,
-             .run = run_deletion}}};
+    return {.name = "app",
+            .help = "Give each application its own login, data and quota",
+            .patience = seconds(120),
+            .operations = {
+                {.name = "create",
+                 .help = "Create an application, and print its environment variables",
+                 .footer = "It gets a user, 16 Redis databases, a virtual host, a bucket and a "
+                           "prefix for topics.\n"
+                           "Example: asterias app create shop --quota 10GiB",
+                 .changes = true,
+                 .parameters = with_variable_parameters(with_settings({dry_run_flag()})),
+                 .handler = application::create,
+                 .run = run_creation},
+                {.name = "list",
+                 .help = "List the applications with what each one uses",
+                 .footer = "Example: asterias app list",
+                 .parameters = {application_name(false), after},
+                 .handler = application::list,
+                 .print = print_applications},
+                {.name = "plan",
+                 .help = "List the obstacles to the creation or the deletion of an application",
+                 .http_only = true,
+                 .parameters = {{.name = "create", .help = "Name of the application to create"},
+                                {.name = "delete", .help = "Name of the application to delete"},
+                                names_parameter(),
+                                adopt_parameter()},
+                 .handler = application::plan},
+                {.name = "set",
+                 .help = "Change the settings of an application",
+                 .footer = "Example: asterias app set shop --quota 50GiB",
+                 .changes = true,
+                 .parameters = with_settings({host_parameter(), owns_sql, upgrade}),
+                 .handler = application::change,
+                 .print = print_changed},
+                {.name = "password",
+                 .help = "Replace all secrets of an application, and print its variables again",
+                 .footer = "Example: asterias app password shop",
+                 .changes = true,
+                 .parameters = with_variable_parameters({application_name(), overlap}),
+                 .handler = application::renew_secrets,
+                 .run = run_renewal},
+                {.name = "retire",
+                 .help = "End the old secrets after app password --overlap",
+                 .footer = "Example: asterias app retire shop",
+                 .changes = true,
+                 .parameters = {application_name()},
+                 .handler = application::retire_secrets,
+                 .print = print_retired},
+                restore_operation(),
+                {.name = "restore-status",
+                 .help = "Show the last restore that this node has run",
+                 .http_only = true,
+                 .handler = application::restore},
+                restore_step("clear", "Delete the data of a paused application, for its restore",
+                             application::clear),
+                restore_step("load", "Write a part of a paused application, for its restore",
+                             application::load),
+                {.name = "delete",
+                 .help = "Delete an application with all its data",
+                 .footer = "If the command is interrupted, repeat it.\n"
+                           "Example: asterias app delete shop --yes",
+                 .changes = true,
+                 .parameters = deletion_parameters(),
+                 .handler = application::erase,
+                 .run = run_deletion}}};
 }
 
 }  // namespace asterias::app

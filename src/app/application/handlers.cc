@@ -7,6 +7,7 @@
 #include "app/admin/administrator.h"
 #include "app/config/contradictions.h"
 #include "app/config/load.h"
+#include "app/config/networks.h"
 #include "app/config/settings.h"
 #include "base/result.h"
 #include "base/text.h"
@@ -44,7 +45,7 @@ struct Secrets {
 
 // Returns the fields `variables`, and `closed_ports` with the settings whose ports have none.
 json::Object variables_of(const std::string& name, const Secrets& secrets,
-                          const config::Settings& settings, const std::string& host,
+                          const config::Settings& settings, const std::string& host, bool is_public,
                           bool needs_tls);
 
 namespace {
@@ -95,7 +96,9 @@ Owner owner_of(const edge::Account& account) { return {account.name, account.use
 Result<AdminRunner> admin_runner_of(const AdminTarget& target) {
     edge::Gateway* gateway = target.gateway();
     if (!gateway) return fail(Errc::Unavailable, "this node is stopping; ask another node");
-    return AdminRunner(*gateway, target.user);
+    AdminRunner admin_runner(*gateway, target.user);
+    admin_runner.level = target.access.catalogue()->level;
+    return admin_runner;
 }
 
 Result<edge::AccountPtr> find_application(const AdminTarget& target, const Arguments& arguments) {
@@ -114,6 +117,13 @@ Result<void> expect_author(const AdminTarget& target) {
                     "applications need a cluster with an administrator. Add one with asterias user "
                     "add root --role admin, and then repeat this command with --user root");
     return expect_administrator(*target.viewer, "a change of an application");
+}
+
+Result<Owner> paused_owner(const AdminTarget& target, const Arguments& arguments) {
+    TRY(expect_author(target));
+    const edge::AccountPtr account = TRY(find_application(target, arguments));
+    if (!account->user.enabled) return owner_of(*account);
+    return fail(Errc::Conflict, "the application is running, so its data stays");
 }
 
 // As with asterias user add, clients without a password can then no longer edit the users.
@@ -254,6 +264,9 @@ AdminReply store_with_secrets(const AdminTarget& target, const Arguments& argume
                                       arguments.text("reached"), config::reachable_host(settings)})
         if (host.empty() && choice != "none") host = choice;
     CO_TRY(users::check_host(host));
+    // A command inside a container also reaches localhost, so only a chosen host counts.
+    const bool is_public =
+        host == settings.public_host && (arguments.has("host") || host == owner.application.host);
     const users::Token key = CO_TRY(access_key_of(target, arguments));
     Secrets secrets{arguments.text("secret"), std::string(shown_id(key)), key.digest};
     if (!arguments.flag("overlap"))
@@ -276,7 +289,7 @@ AdminReply store_with_secrets(const AdminTarget& target, const Arguments& argume
         .add("host", owner.application.host)
         .add("needs_name", !is_nameless)
         .add("open", target.guard.directory()->admits_guests())
-        .merge(variables_of(name, secrets, settings, host, target.clients_need_tls()));
+        .merge(variables_of(name, secrets, settings, host, is_public, target.clients_need_tls()));
 }
 
 Words grants_of(users::Table table, const Owner& owner) {
@@ -413,9 +426,13 @@ port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr acco
 }  // namespace
 
 json::Object variables_of(const std::string& name, const Secrets& secrets,
-                          const config::Settings& settings, const std::string& host,
+                          const config::Settings& settings, const std::string& host, bool is_public,
                           bool needs_tls) {
-    const auto at = [&host](uint16_t number) { return port::Address{host, number}.describe(); };
+    const auto ports = config::read_public_ports(is_public ? settings.public_ports : "").value();
+    const auto at = [&](uint16_t own) {
+        const auto found = std::ranges::find(ports, own, &config::PublicPort::own);
+        return port::Address{host, found == ports.end() ? own : found->published}.describe();
+    };
     const std::string scheme_end = needs_tls ? "s://" : "://";
     const std::string login =
         scheme_end + name + ":" + http::percent_encoded(secrets.password) + "@";
@@ -547,14 +564,23 @@ AdminReply change(const AdminTarget& target, const Arguments& arguments) {
     co_return json::Object().add("name", account->name);
 }
 
-AdminReply clear(const AdminTarget& target, const Arguments& arguments) {
+AdminReply restore(const AdminTarget& target, const Arguments& arguments) {
     CO_TRY(expect_author(target));
-    const edge::AccountPtr account = CO_TRY(find_application(target, arguments));
-    if (account->user.enabled)
-        co_return fail(Errc::Conflict, "the application is running, so its data stays");
+    co_return target.restore_application(arguments);
+}
+
+AdminReply load(const AdminTarget& target, const Arguments& arguments) {
+    const Owner owner = CO_TRY(paused_owner(target, arguments));
+    AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
+    const Bytes part = Bytes::copy(arguments.body);
+    CO_TRY(co_await edge_application::load_for_restore(admin_runner, owner, part));
+    co_return json::Object().add("name", owner.name);
+}
+
+AdminReply clear(const AdminTarget& target, const Arguments& arguments) {
+    const Owner owner = CO_TRY(paused_owner(target, arguments));
     AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
     admin_runner.deadline = target.access.now() + kTimeOfRequest;
-    const Owner owner = owner_of(*account);
     auto cleared = co_await edge_application::clear_for_restore(admin_runner, owner);
     if (cleared) cleared = co_await edge_application::provide(admin_runner, owner);
     if (!cleared && cleared.error().code != Errc::Timeout)

@@ -25,6 +25,9 @@ AdminReply create(const AdminTarget& target, const Arguments& arguments);
 AdminReply renew_secrets(const AdminTarget& target, const Arguments& arguments);
 AdminReply retire_secrets(const AdminTarget& target, const Arguments& arguments);
 AdminReply change(const AdminTarget& target, const Arguments& arguments);
+// Starts a restore at this node, or reports the last one.
+AdminReply restore(const AdminTarget& target, const Arguments& arguments);
+AdminReply load(const AdminTarget& target, const Arguments& arguments);
 // These work for a few seconds. The field `done` is false if the request has to be sent again.
 AdminReply clear(const AdminTarget& target, const Arguments& arguments);
 AdminReply erase(const AdminTarget& target, const Arguments& arguments);

@@ -182,6 +182,8 @@ Result<Objects> read_users(const Kind& kind, Cluster& cluster) {
                        {"commands-per-second", row.string("commands_per_second")}},
             .facts = {{"source", is_application ? "app" : source}},
             .is_exported = source == "cluster" && !is_application && !name.starts_with("@sql/")};
+        for (const json::Value& token : row.array("tokens"))
+            all[name].facts["key " + token.string("id")];
         if (source == "cluster" || row.number("passwords") > 0) all[name].facts["lasts"];
     }
     TRY(compare_secrets(kind, cluster, all));
@@ -201,6 +203,34 @@ Result<bool> expect_administrator(Cluster& cluster, Mistakes& obstacles) {
     return has_users;
 }
 
+Result<> expect_free_key(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    const std::string id = change.changed["access-key"];
+    if (id.empty()) return {};
+    std::set<std::string> owners;
+    for (const auto& [name, user] : *TRY(cluster.present("user")))
+        if (user.facts.contains("key " + id)) owners.insert(name);
+    for (const char* kind : {"user", "app"})
+        for (const auto& [name, other] : cluster.wanted(kind))
+            if (other["access-key"] == id) owners.insert(name);
+    owners.erase(change.name);
+    for (const std::string& name : owners)
+        obstacles.push_back(
+            {"access-key",
+             shown(name) + " has this access key; choose another, or revoke it first"});
+    return {};
+}
+
+Result<> expect_own_password(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    const std::string password = change.changed["password"];
+    if (password.empty()) return {};
+    for (const auto& [name, user] : *TRY(cluster.present("user")))
+        if (name != change.name &&
+            (name == users::kDefault || user["rules"].contains("given-password=yes")) &&
+            TRY(has_password(cluster, name, password, true)))
+            obstacles.push_back({"password", name + " has the same password; choose another"});
+    return {};
+}
+
 Result<> find_user_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
     const Access own = TRY(login());
     if (cluster.wanted("app").contains(change.name) ||
@@ -215,7 +245,7 @@ Result<> find_user_obstacles(Cluster& cluster, const Change& change, Mistakes& o
     for (const std::string& role : roles_of(change.changed))
         TRY(cluster.expect("role", role, "roles", obstacles));
     TRY(expect_administrator(cluster, obstacles));
-    return {};
+    return expect_free_key(cluster, change, obstacles);
 }
 
 std::string limit_rules(const Object& changed) {
@@ -332,6 +362,8 @@ Result<> find_app_obstacles(Cluster& cluster, const Change& change, Mistakes& ob
         if (name != change.name && other.has("password") && other["password"] == wanted["password"])
             obstacles.push_back(
                 {"password", "app." + name + " has the same password; choose another"});
+    TRY(expect_own_password(cluster, change, obstacles));
+    TRY(expect_free_key(cluster, change, obstacles));
     if (change.changed["sql"] == "1" && wanted["adopt"] != "1" &&
         !cluster.wanted("app").contains(wanted["sql-in"]) && !can_create_sql(cluster, change))
         obstacles.push_back({"sql",

@@ -198,7 +198,12 @@ void check_exchange(const Kind&, const std::string& name, Object& exchange, Mist
         return mistakes.push_back(
             {"bindings", R"(bindings takes a list such as [{ queue = "mail", key = "order.*" }])"});
     for (const Binding& one : bindings_of(exchange))
-        is_accepted(one.words<api::ExchangeBind>(name), "bindings", mistakes);
+        if (is_accepted(one.words<api::ExchangeBind>(name), "bindings", mistakes) &&
+            name_in(one.destination).host != name_in(name).host)
+            mistakes.push_back(
+                {"bindings",
+                 "both ends of a binding are in one virtual host; write " +
+                     shown(name_in(name).beside(name_in(one.destination).local).str())});
     exchange.values["bindings"] = text_of(bindings_of(exchange));
 }
 

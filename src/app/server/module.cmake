@@ -6,4 +6,5 @@ module(COLD
             tool/sql service/stream runtime/sandbox edge/proxy edge/kafka edge/http edge/web
             edge/dashboard client/console tool/store client app/config app/admin app/admin/all wire
             facet/rights facet/route edge/s3 core/site service/site edge/site proto/cli core/store
-            facet/all edge/amqp facet/management service/execute facet/names proto/oidc)
+            facet/all edge/amqp facet/management service/execute facet/names proto/oidc
+            core/backup)

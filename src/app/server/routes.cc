@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "app/admin/all/table.h"
+#include "app/server/children/restorer.h"
 #include "app/server/gateways.h"
 #include "edge/http/calls.h"
 #include "edge/http/pages.h"
@@ -129,7 +130,7 @@ port::Task<edge_http::Response> why_metrics(node::Diagnoser& diagnoser) {
 }  // namespace
 
 void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
-                         edge::Guard& guard, const Gateways& gateways,
+                         edge::Guard& guard, const Gateways& gateways, AppRestorer& restorer,
                          std::function<std::string()> unapplied,
                          std::function<std::string()> metrics) {
     node::ClusterAccess& access = node.cluster().access();
@@ -137,6 +138,7 @@ void add_operator_routes(edge_http::Door& door, node::Node& node, const config::
     target.site = &node.site();
     target.gateway = [&gateways] { return gateways.first(); };
     target.clients_need_tls = [&gateways] { return gateways.clients_need_tls(); };
+    target.restore_application = std::bind_front(&AppRestorer::answer, &restorer);
     door.add(edge_site::link_route(node.site()));
     const auto catch_up = std::make_shared<node::CatchUp>();
     add_pages(door, {.metrics = std::move(metrics),

@@ -10,6 +10,8 @@
 #include "app/config/cluster.h"
 #include "app/config/contradictions.h"
 #include "app/config/shares.h"
+#include "app/server/children/applier.h"
+#include "app/server/children/restorer.h"
 #include "app/server/configure.h"
 #include "app/server/cut_links.h"
 #include "app/server/founding.h"
@@ -23,7 +25,6 @@
 #include "app/server/protection.h"
 #include "app/server/restart.h"
 #include "app/server/routes.h"
-#include "app/server/start_file/applier.h"
 #include "app/server/users/guard.h"
 #include "app/server/users/keeper.h"
 #include "client/console/log_sink.h"
@@ -312,6 +313,9 @@ private:
                                                    *gateways_, guard_, log_.named("apply")});
             node_->cluster().diagnoser().add_source([this] { return applier_->findings(); });
         }
+        restorer_.emplace(Applier::ApplierParts{node_->cluster().access(), running_.settings,
+                                                *gateways_, guard_, log_.named("restore")});
+        node_->cluster().diagnoser().add_source([this] { return restorer_->findings(); });
         open_doors(shard);
         if (applier_ && result_ == kDone) applier_->start();
     }
@@ -352,11 +356,12 @@ private:
                 "keyspaces can be changed and dropped over HTTP without a user; "
                 "to prevent that, set http-open");
         const auto unapplied = [this] { return applier_ ? applier_->trouble() : ""; };
-        add_operator_routes(http, *node_, running_, guard_, *gateways_, unapplied, [this] {
-            count_cache();
-            return registry_.print() + gateways_->limit_metrics() +
-                   process_metrics(node_->cluster().access().options().directory);
-        });
+        add_operator_routes(
+            http, *node_, running_, guard_, *gateways_, *restorer_, unapplied, [this] {
+                count_cache();
+                return registry_.print() + gateways_->limit_metrics() +
+                       process_metrics(node_->cluster().access().options().directory);
+            });
         dashboard::serve_files(http, installed_manual());
         dashboard_ = std::make_unique<dashboard::NodeDashboard>(
             *node_, registry_, http,
@@ -379,6 +384,7 @@ private:
         node_->give_up_orders();
         guard_.stop_logins();
         if (applier_) co_await applier_->close();
+        if (restorer_) co_await restorer_->close();
         if (dashboard_) co_await dashboard_->close();
         co_await gateways_->close();
         if (first_routes_) co_await first_routes_->close();
@@ -465,6 +471,7 @@ private:
     std::unique_ptr<Gateways> gateways_;
     std::optional<UserKeeper> keeper_;
     std::optional<Applier> applier_;
+    std::optional<AppRestorer> restorer_;
     std::unique_ptr<dashboard::NodeDashboard> dashboard_;
     std::optional<edge_http::FirstShardRoutes> first_routes_;
     std::unique_ptr<port::Scope> scope_;

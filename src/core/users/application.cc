@@ -145,8 +145,8 @@ std::vector<std::string> rules_for_application(const std::string& name, uint16_t
 }
 
 std::vector<std::string> rules_for_whole_redis(bool may_run_scripts) {
-    std::vector<std::string> rules =
-        split_rules("databases=16 +client|list +client|kill +client|unblock +module|list +role");
+    std::vector<std::string> rules = split_rules(
+        "databases=16 +client|list +client|kill +client|unblock +module|list +role +cluster");
     if (may_run_scripts) rules.insert(rules.end(), {"+function", "+fcall", "+fcall_ro", "+script"});
     return rules;
 }

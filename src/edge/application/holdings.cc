@@ -157,6 +157,8 @@ port::Task<Result<void>> empty_virtual_host(AdminRunner& admin_runner, Claim cla
 }
 
 port::Task<Result<void>> remove_topics(AdminRunner& admin_runner, Claim claim) {
+    if (admin_runner.level >= kv::Level::Histories)
+        CO_TRY(co_await remove_transactional_ids(admin_runner, claim));
     const auto topics = CO_TRY(co_await kTopicsOf(admin_runner, claim));
     for (const api::TopicRow& topic : topics)
         CO_TRY(co_await remove_one(admin_runner, api::TopicDelete{topic.name}));
@@ -382,6 +384,10 @@ port::Task<Result<kv::Reply>> AdminRunner::ask_facet(kv::Command call) {
     const edge::Gateway* open = CO_TRY(gateway());
     if (open->about.feed && open->about.feed->layout().parts_of({.facet = call.facet}).empty())
         co_return kv::Reply::nil();
+    co_return co_await write_facet(std::move(call));
+}
+
+port::Task<Result<kv::Reply>> AdminRunner::write_facet(kv::Command call) {
     execute::Outcome outcome = CO_TRY(co_await execute(std::move(call)));
     co_return unless_error(std::move(outcome.reply));
 }
@@ -451,6 +457,10 @@ port::Task<Result<void>> clear_for_restore(AdminRunner& admin_runner, Owner owne
         if (claim.kind == Claim::Kind::Topic) CO_TRY(co_await remove_topics(admin_runner, claim));
         if (claim.kind == Claim::Kind::Vhost)
             CO_TRY(co_await empty_virtual_host(admin_runner, claim));
+        if (claim.kind == Claim::Kind::Etcd)
+            CO_TRY(co_await revoke_etcd_leases(admin_runner, owner.name));
+        if (claim.kind == Claim::Kind::Etcd || claim.kind == Claim::Kind::Mqtt)
+            CO_TRY(co_await walk_small(admin_runner, claim, Walk::Erase));
     }
     const users::Application& own = owner.application;
     for (const auto databases = databases_of(own); const uint16_t database : databases)
@@ -468,10 +478,8 @@ port::Task<Result<void>> erase(AdminRunner& admin_runner, Owner owner) {
             CO_TRY(co_await remove_bucket(admin_runner, claim.name));
     if (std::ranges::count(claims, Claim::Kind::Mqtt, &Claim::kind) > 0)
         CO_TRY(co_await end_mqtt_sessions(admin_runner, owner.name));
-    if (std::ranges::count(claims, Claim::Kind::Etcd, &Claim::kind) > 0)
-        CO_TRY(co_await revoke_etcd_leases(admin_runner, owner.name));
     for (const Claim& claim : claims)
-        if (claim.kind > Claim::Kind::Topic)
+        if (claim.kind > Claim::Kind::Etcd)
             CO_TRY(co_await walk_small(admin_runner, claim, Walk::Erase));
     CO_TRY(co_await clear_for_restore(admin_runner, owner));
     for (const Claim& claim : claims)

@@ -28,6 +28,8 @@ public:
     port::Task<Result<kv::Reply>> ask_files(kv::Command call);
     // Sends an internal call of another facet. The reply is nil if its keyspace does not exist.
     port::Task<Result<kv::Reply>> ask_facet(kv::Command call);
+    // Like ask_facet(), but creates the keyspace.
+    port::Task<Result<kv::Reply>> write_facet(kv::Command call);
 
     struct Size {
         uint64_t keys = 0, bytes = 0;
@@ -35,6 +37,7 @@ public:
     // Adds up the keys of an application's databases in all keyspaces.
     port::Task<Result<Size>> size_of(users::Application application);
 
+    kv::Level level{};  // of the cluster
     Instant deadline = Instant::max();
 
 private:
@@ -77,8 +80,10 @@ port::Task<Result<bool>> is_in_use(AdminRunner& admin_runner, users::Claim claim
 port::Task<Result<void>> provide(AdminRunner& admin_runner, Owner owner);
 // After an error, another call continues the work. Requires: the application writes no more.
 port::Task<Result<void>> erase(AdminRunner& admin_runner, Owner owner);
-// Like erase(), for the keys, functions, queues, exchanges, topics and consumer groups alone.
+// Like erase(), but keeps files, virtual hosts, scripts, MQTT sessions, locks and services.
 port::Task<Result<void>> clear_for_restore(AdminRunner& admin_runner, Owner owner);
+// Writes an encoded SmallData, and may be repeated. Errors: also InvalidArgument.
+port::Task<Result<void>> load_for_restore(AdminRunner& admin_runner, Owner owner, Bytes part);
 
 // What the buckets have that hinders the deletion or the creation of an application. Errors: those
 // of AdminRunner. Threading: one shard. `admin_runner` outlives each task.

@@ -170,6 +170,23 @@ port::Task<Result<void>> remove_consumer_groups(AdminRunner& admin_runner, users
     }
 }
 
+port::Task<Result<void>> remove_transactional_ids(AdminRunner& admin_runner, users::Claim claim) {
+    consumer::ListTransactions list{claim.name.substr(0, claim.name.size() - 1)};
+    bool must_wait = false;
+    for (bool has_more = true; has_more;) {
+        const auto page = CO_TRY(co_await ask_coordinator(admin_runner, list));
+        for (const consumer::TransactionView& one : page.items) {
+            if (!claim.has(list.after = one.transactional_id)) continue;
+            const consumer::ForgetTransaction forget{one.transactional_id};
+            const auto progress = CO_TRY(co_await ask_coordinator(admin_runner, forget));
+            must_wait |= progress.has_more;
+        }
+        has_more = page.has_more && (list.after < claim.name || claim.has(list.after));
+    }
+    if (must_wait) co_return fail(Errc::Unavailable, "a transaction of Kafka is being aborted");
+    co_return Result<void>();
+}
+
 port::Task<Result<void>> end_mqtt_sessions(AdminRunner& admin_runner, std::string user) {
     for (mqtt::Survey survey{mqtt::Survey::Kind::Sessions};;) {
         const admin::MqttSurvey page = CO_TRY(co_await survey_mqtt(admin_runner, survey));

@@ -14,6 +14,8 @@ port::Task<Result<AdminRunner::Size>> walk_small(AdminRunner& admin_runner, user
 
 // Also removes the members of the groups, which would otherwise stay until their sessions end.
 port::Task<Result<void>> remove_consumer_groups(AdminRunner& admin_runner, users::Claim claim);
+// Aborts open transactions, and fails with Unavailable until their markers are written.
+port::Task<Result<void>> remove_transactional_ids(AdminRunner& admin_runner, users::Claim claim);
 port::Task<Result<void>> end_mqtt_sessions(AdminRunner& admin_runner, std::string user);
 port::Task<Result<void>> revoke_etcd_leases(AdminRunner& admin_runner, std::string user);
 

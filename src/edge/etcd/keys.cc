@@ -4,6 +4,7 @@
 #include "edge/etcd/services.h"
 #include "edge/etcd/watch_stream.h"
 #include "facet/etcd/import.h"
+#include "facet/rights/check.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_etcd {
@@ -133,6 +134,10 @@ void revoke_own_keys(EtcdCall& call, etcd::LeaseOrder order) {
 // The services KV and Watch.
 
 void pass_on(EtcdCall& call, etcd::Step step, etcd::Effect effect, Bytes message, Bytes only_user) {
+    if (effect == etcd::Effect::Grows && !call.parts().gateway.admits_growth(call.user())) {
+        call.parts().gateway.recorder.count_refusal(rights::kOverQuota);
+        return call.fail(etcd::kNoSpace.status());
+    }
     call.parts().backend.step(
         etcd::command_of(step, effect, std::move(message), std::move(only_user)),
         [self = call.weak(), step, effect](const Answered<etcd::Stepped>& stepped) {

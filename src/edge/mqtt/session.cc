@@ -12,6 +12,8 @@ using Use = Connection::Use;
 
 constexpr Fault kTakenOver{Reason::TakenOver,
                            "another connection has this client id, or its session was deleted"};
+constexpr Fault kApplicationFull{Reason::QuotaExceeded,
+                                 "this application has reached its quota (application-bytes-max)"};
 constexpr Fault kHubFull{Reason::QuotaExceeded,
                          "this node has too many subscriptions (pubsub-names-bytes-max)"};
 constexpr Fault kIdInUse{
@@ -201,6 +203,12 @@ Checked<> Session::take_publish(mqtt::Publish publish) {
     if (auto allowed = connection_.permit(Use::Publish, message.topic.view()); !allowed) {
         if (message.qos == 0) return allowed;
         on_published({.number = publish.id, .message = message}, allowed.error());
+        return {};
+    }
+    if (message.retain && !message.payload.empty() &&
+        !parts_.gateway.admits_growth(connection_.user)) {
+        parts_.gateway.recorder.count_refusal(kApplicationFull.why);
+        on_published({.number = publish.id, .message = message}, kApplicationFull);
         return {};
     }
     parts_.metrics.published.add();

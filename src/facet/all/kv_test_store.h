@@ -103,6 +103,13 @@ struct Store {
         const Bytes value = decode_record(found->second).value().value;
         return members::decode<Head>(value.suffix(kCollectionHeadBytes)).value();
     }
+    void set_head(const auto& head) {
+        Bytes& stored = state.at(data_key({}, kFacetDatabase, kFacetKey.view()));
+        Record record = decode_record(stored).value();
+        record.value = Bytes::copy(record.value.str().substr(0, kCollectionHeadBytes) +
+                                   members::encode(head).str());
+        stored = encode(record);
+    }
     // Changes the commit time of the head, as a restore from a backup does.
     void restore_head(HybridTime commit_time) {
         Bytes& stored = state.at(data_key({}, kFacetDatabase, kFacetKey.view()));

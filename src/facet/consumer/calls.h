@@ -476,6 +476,14 @@ struct DescribeTransaction {
 
     WIRE_FIELDS(transactional_id)
 };
+// Aborts the transaction of an ID, and deletes the ID once the markers are written.
+struct ForgetTransaction {
+    static constexpr Call kCall = Call::ForgetTransaction;
+    using Result = Progress;
+    std::string transactional_id{};
+
+    WIRE_FIELDS(transactional_id)
+};
 // Returns a page of the transactional IDs, sorted by name.
 struct ListTransactions {
     static constexpr Call kCall = Call::ListTransactions;

@@ -275,6 +275,15 @@ void expire_transactional_id(Store& store, const std::string& transactional_id) 
         transaction.forget();
 }
 
+Answer<Progress> forget_transaction(Store& store, const ForgetTransaction& request) {
+    if (!is_name(request.transactional_id)) return refuse(Refusal::InvalidRequest);
+    on_transaction_timer(store, request.transactional_id);
+    Transaction transaction(store, request.transactional_id);
+    if (transaction.record.marking) return Progress{.has_more = true};
+    transaction.forget();
+    return Progress{};
+}
+
 Answer<TransactionView> describe_transaction(Store& store, const DescribeTransaction& request) {
     if (!is_name(request.transactional_id)) return refuse(Refusal::InvalidRequest);
     Transaction transaction(store, request.transactional_id);

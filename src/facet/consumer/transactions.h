@@ -22,6 +22,7 @@ void on_transaction_timer(Store& store, const std::string& transactional_id);
 // Forgets the ID if it has been unused for its time of retention, and otherwise files it again.
 void expire_transactional_id(Store& store, const std::string& transactional_id);
 
+Answer<Progress> forget_transaction(Store& store, const ForgetTransaction& request);
 Answer<TransactionView> describe_transaction(Store& store, const DescribeTransaction& request);
 Answer<kv::Page<TransactionView>> list_transactions(Store& store, const ListTransactions& request);
 

@@ -39,13 +39,6 @@ Version read_version(wire::Reader& in) {
     return {read_number(in), read_number(in), read_number(in), read_number(in), read_number(in)};
 }
 
-Version version_in(const Bytes& record) {
-    wire::Reader in(record);
-    const Version version = read_version(in);
-    CHECK(in.ok(), "a version of an etcd key can be decoded");
-    return version;
-}
-
 // A lease of an earlier era has ended, although its timer may not have deleted it yet.
 Lease lease_in(const Bytes& record, uint64_t era) {
     wire::Reader in(record);
@@ -146,6 +139,23 @@ const Bytes* first_among(const std::vector<KeyRange>& ranges, const Bytes& key) 
 
 }  // namespace
 
+Version version_in(const Bytes& record) {
+    wire::Reader in(record);
+    const Version version = read_version(in);
+    CHECK(in.ok(), "a version of an etcd key can be decoded");
+    return version;
+}
+
+Erasure erasure_in(std::string_view key, const Bytes& record) {
+    wire::Reader in(record);
+    Erasure erasure{
+        static_cast<Position>(from_big_endian(key)), {in.bytes(), in.bytes()}, read_number(in)};
+    CHECK(in.ok(), "an erasure of etcd keys can be decoded");
+    return erasure;
+}
+
+Bytes value_in_change(const Bytes& record) { return Logged::from(record).value; }
+
 Store::Store(kv::Run& run)
     : run_(run), collection_(run, 0, kv::Type::Internal), records_(run.elements) {
     CHECK(!collection_.is_other_type(), "the key of a facet has the type of facets");
@@ -158,10 +168,7 @@ Store::Store(kv::Run& run)
     if (head_.erasures > 0) {
         const Bytes all = key_in(Section::Erasures);
         kv::for_each(records_, all, kv::after_prefix(all), [this](const kv::Pair& pair) {
-            wire::Reader in(pair.value);
-            erasures_.push_back(
-                {number_at_end(pair.key), {in.bytes(), in.bytes()}, read_number(in)});
-            CHECK(in.ok(), "an erasure of etcd keys can be decoded");
+            erasures_.push_back(erasure_in(pair.key.view(), pair.value));
             index_erasure(erasures_.size() - 1);
             return true;
         });
@@ -255,7 +262,7 @@ bool Store::keeps(Position until) const {
 Bytes Store::value_of(const Version& version) const {
     const auto record = records_.get(change_key(version.position));
     CHECK(record.has_value(), "a version of an etcd key has its value");
-    return Logged::from(*record).value;
+    return value_in_change(*record);
 }
 
 Bytes Store::visit_before(const KeyRange& range, Position until, Extent extent,

@@ -44,6 +44,11 @@ struct Erasure {
     }
 };
 
+// These decode a record of Section::Keys, of Section::Erasures, and of the log.
+Version version_in(const Bytes& record);
+Erasure erasure_in(std::string_view key, const Bytes& record);
+Bytes value_in_change(const Bytes& record);
+
 class Store {
 public:
     // Returns false to end the visit.
@@ -113,7 +118,6 @@ public:
     void visit_leases(const std::function<bool(int64_t id)>& visitor) const;
     void visit_keys_of(int64_t lease, const std::function<bool(const Bytes& key)>& visitor) const;
 
-private:
     enum class Section : char {
         Attached = 'a',
         Deleted = 'd',
@@ -125,6 +129,7 @@ private:
         Erasures = 'x',
     };
 
+private:
     Bytes key_in(Section section, std::string_view first = {}, std::string_view second = {}) const;
     Bytes change_key(Position position, std::string_view erased = {}) const;
     Bytes version_key(const Bytes& key, Position position) const;

@@ -243,6 +243,13 @@ struct Change {
 };
 inline constexpr std::string_view kFedAlready = "TRYAGAIN another node has moved these messages";
 
+// Stores retained messages for a restore. No session or feed receives them.
+struct Retain {
+    std::vector<Message> messages{};
+
+    WIRE_FIELDS(messages)
+};
+
 // The reply is admin::MqttSurvey as JSON, or admin::MqttBridges for the kind Bridges.
 struct Survey {
     enum class Kind : uint8_t { Totals, Sessions, OneSession, RetainedTopics, Bridges };

@@ -176,6 +176,16 @@ Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Sou
     return !members.empty();
 }
 
+kv::Reply retain_quietly(Store& store, const Retain& call) {
+    for (const Message& message : call.messages) {
+        forget_retained(store, message.topic.view());
+        const Content content = content_of(store, message, 1);
+        keep(store, message, content);
+        count_uses(store, content, 1);
+    }
+    return kv::Reply::ok();
+}
+
 void forget_retained(Store& store, std::string_view topic) {
     const std::string key = key_of(Table::Kept, topic);
     const auto kept = store.find<Kept>(key);

@@ -17,6 +17,7 @@ enum class Source : uint8_t { Client, ReplacedClient, Will, Broker };
 // Returns whether a subscription has matched. Will and Broker are never refused. A message for a
 // reserved topic can only delete a retained message, which version 0.2 may have stored there.
 Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Source source);
+kv::Reply retain_quietly(Store& store, const Retain& call);
 void forget_retained(Store& store, std::string_view topic);
 // Puts the next retained messages of a subscription into its inbox. True if more may follow.
 bool replay(Store& store, uint64_t session, std::string_view filter);

@@ -27,6 +27,23 @@ TEST_F(Queues, FullNamesHaveOneSpelling) {
         EXPECT_FALSE(Name::read(other)) << other;
 }
 
+TEST_F(Queues, EachVirtualHostHasAReserveBeyondTheLimit) {
+    const auto fits = [this](Call call, const std::string& line) {
+        return !say(call, line).contains("queue-definitions-max");
+    };
+    run(Call::CreateHost, "a");
+    run(Call::CreateHost, "b");
+    Head full = head();
+    full.definitions = kDefinitionsMax;
+    store.set_head(full);
+    EXPECT_FALSE(fits(Call::Create, "q"));
+    EXPECT_TRUE(fits(Call::Create, "@a/q"));
+    for (size_t used = 2; used < kDefinitionsReserved; ++used)
+        ASSERT_TRUE(fits(Call::Bind, "@a/amq.direct @a/q " + std::to_string(used)));
+    EXPECT_FALSE(fits(Call::Create, "@a/more"));
+    EXPECT_TRUE(fits(Call::Create, "@b/q"));
+}
+
 TEST_F(Queues, AFailedMessageBacksOffAndEndsAsADeadLetterThatCanBeSentBack) {
     run(Call::Create, "q LEASE 100 BACKOFF 1000 ATTEMPTS 3");
     run(Call::Put, "q m");

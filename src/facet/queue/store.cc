@@ -80,8 +80,24 @@ void Store::arm_timer() {
     kv::begin_lease(run(), kTimerLease, std::max<int64_t>(1, wanted_ms - now()));
 }
 
-Checked<> Store::check_room_for_definition() const {
-    if (head.definitions < kDefinitionsMax) return {};
+// So an application that uses up queue-definitions-max does not stop the others.
+bool Store::has_reserve(const std::string& host) {
+    if (host == kRootHost || head.definitions >= 2 * kDefinitionsMax) return false;
+    size_t left = kDefinitionsReserved;
+    const auto take = [&](const std::string& prefix) {
+        auto found = left == 0 ? std::vector<kv::Pair>() : with_prefix(prefix, left);
+        left -= found.size();
+        return found;
+    };
+    const Bytes start = Name{host, ""}.full();
+    take(key_of(Kind::QueueName, start));
+    for (const kv::Pair& exchange : take(key_of(Kind::ExchangeName, start)))
+        take(key_of(Kind::Binding, decoded<Number>(exchange.value).value));
+    return left > 0;
+}
+
+Checked<> Store::check_room_for_definition(const std::string& host) {
+    if (head.definitions < kDefinitionsMax || has_reserve(host)) return {};
     return fault(Code::PreconditionFailed,
                  "the cluster has 1000000 queues, exchanges and bindings (queue-definitions-max); "
                  "delete some");

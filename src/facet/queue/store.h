@@ -71,7 +71,7 @@ public:
     void skip_numbers();
     // Records which group this is, and moves the counter into the range of that group.
     void become(uint64_t group);
-    Checked<> check_room_for_definition() const;
+    Checked<> check_room_for_definition(const std::string& host);
 
     // Finds a Definition, State, Exchange, Session or Consumer. Returns null if there is none.
     template <typename T>
@@ -140,6 +140,7 @@ private:
 
     void send_notifications();
     void arm_timer();
+    bool has_reserve(const std::string& host);
 
     Bytes head_before_;
     std::tuple<Cache<Definition>, Cache<State>, Cache<Exchange>, Cache<Session>, Cache<Consumer>>

@@ -76,7 +76,7 @@ Checked<> check_arguments_for_level(Store& store, const Bytes& arguments, bool i
 
 Checked<Queue> create_queue(Store& store, Definition definition) {
     TRY(check_host(store, Name::of(definition.name).host));
-    TRY(store.check_room_for_definition());
+    TRY(store.check_room_for_definition(Name::of(definition.name).host));
     definition.home = choose_home(store, definition);
     if (definition.home != kOwner && !std::exchange(store.head.has_placed, true))
         store.skip_numbers();
@@ -206,7 +206,7 @@ Checked<> check_host(Store& store, std::string_view host) {
 
 Checked<bool> create_host(Store& store, const Bytes& host) {
     if (check_host(store, host.view())) return false;
-    TRY(store.check_room_for_definition());
+    TRY(store.check_room_for_definition(host.str()));
     ++store.head.definitions;
     store.put(key_of(Kind::Host, host), kv::kPresent);
     return true;
@@ -369,7 +369,7 @@ Checked<bool> declare_exchange(Store& store, const Step& step) {
     if (!found) {
         if (name.is_reserved()) return reserved(name, "exchange");
         TRY(check_host(store, name.host));
-        TRY(store.check_room_for_definition());
+        TRY(store.check_room_for_definition(name.host));
         if (step.other.view() == kDelayedType)
             asked.delays = TRY(create_queue(store, queue_of_delays(name, store.next_number()))).id;
         store_exchange(store, asked);
@@ -404,7 +404,7 @@ Checked<bool> bind(Store& store, const Step& step, const Bytes& connection) {
     TRY(check_binding(ends.source.exchange.routing, step.arguments));
     if (ends.source.exchange.routing == Routing::Hash) TRY(weight_of(step.key));
     if (store.get(binding_key(ends, step))) return false;
-    TRY(store.check_room_for_definition());
+    TRY(store.check_room_for_definition(Name::of(ends.source.exchange.name).host));
     if (!ends.source.id) ends.source.id = store_exchange(store, ends.source.exchange);
     if (!ends.destination.id)
         ends.destination.id = step.other == step.name

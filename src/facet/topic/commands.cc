@@ -265,6 +265,13 @@ Reply set_defaults(Logs& logs, const SetDefaults& call) {
     return announce_change(logs.store);
 }
 
+// So an application that uses up topics-max does not stop the others.
+bool has_reserve(Store& store, const std::string& name) {
+    const std::string prefix = key_of(Table::Name, name.substr(0, name.find('.') + 1));
+    return store.head.topics <= 2 * kTopicsMax &&
+           store.with_prefix(prefix, kTopicsReserved).size() < kTopicsReserved;
+}
+
 Reply change_list(Logs& logs, Change change) {
     Store& store = logs.store;
     if (change.before) {
@@ -286,7 +293,8 @@ Reply change_list(Logs& logs, Change change) {
         return Reply::error(kChangedMeanwhile);
     if (change.after && change.defaults_version != defaults_in(store).version)
         return Reply::error(kChangedMeanwhile);
-    if (!change.before && store.head.topics++ >= kTopicsMax) return Reply::error(kTooManyTopics);
+    if (!change.before && store.head.topics++ >= kTopicsMax && !has_reserve(store, name))
+        return Reply::error(kTooManyTopics);
     if (change.after) {
         store.put(key, members::encode(Listed{*change.after}));
     } else {

@@ -21,6 +21,20 @@ struct PlainTopic : testing::Test {
     Bench bench;
 };
 
+TEST_F(PlainTopic, EachPrefixHasAReserveBeyondTheLimit) {
+    const auto fits = [this](const std::string& name) {
+        return !bench.change({{}, Topic{.name = name, .id = ++bench.last_id}});
+    };
+    kv::Store& list = bench.stores[kv::Facet::Topics];
+    auto full = list.head<StoreHead>();
+    full.topics = kTopicsMax;
+    list.set_head(full);
+    for (size_t used = 0; used < kTopicsReserved; ++used)
+        ASSERT_TRUE(fits("shop." + std::to_string(used)));
+    EXPECT_FALSE(fits("shop.more") || fits("plain"));
+    EXPECT_TRUE(fits("blog.posts"));
+}
+
 TEST(TopicSettings, TakeWhatPeopleTypeAndNameWhatIsWrong) {
     Settings settings;
     EXPECT_TRUE(set(settings, "Retention.MS", " 2 H\r\n"));

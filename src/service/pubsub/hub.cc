@@ -3,7 +3,23 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/ascii.h"
+#include "base/databases.h"
+#include "base/text.h"
+
 namespace asterias::pubsub {
+namespace {
+
+constexpr size_t kReserveDivisor = 16;
+
+// Returns 0 for a shared channel.
+uint16_t application_of(std::string_view name) {
+    if (!take_prefix(name, "@")) return 0;
+    const uint16_t number = to_number<uint16_t>(name.substr(0, name.find('/'))).value_or(0);
+    return is_application_database(number) ? number : uint16_t{0};
+}
+
+}  // namespace
 namespace {
 constexpr size_t kNameBytes = 64;  // of a name beside its letters; more than it takes in a frame
 // A connection delivers or ends; this is for an answer that found no room on its way back.
@@ -27,7 +43,7 @@ Hub::Hub(port::Shard& shard, Options options, Outlet& outlet, Registry& registry
       stale_(registry.counter("asterias_pubsub_stale_total",
                               "Messages not delivered because they arrived twice or after a later "
                               "one.")) {
-    CHECK(options_.names_bytes_max <= rpc::kFrameBytesMax / 2, "the whole state is one frame");
+    CHECK(options_.names_bytes_max <= rpc::kFrameBytesMax / 4, "the whole state is one frame");
     for (size_t i = 0; i < shard.shard_count(); ++i)
         if (ShardId(i) != shard.id()) shards_[ShardId(i)] = 0;
 }
@@ -38,6 +54,11 @@ Messages::Taken Hub::subscribe(uint64_t id, Listener& listener, Kind kind,
                                const std::vector<std::string>& names, port::Callback known) {
     const std::set<std::string_view> once(names.begin(), names.end());
     size_t bytes = names_bytes_;
+    // An application has a reserve, so a neighbour that uses up the limit does not stop it.
+    const uint16_t owner = names.empty() ? uint16_t{0} : application_of(names.front());
+    const size_t usual = options_.names_bytes_max, share = owner ? usual / kReserveDivisor : 0;
+    const size_t reserve = share - std::min(share, owned_bytes_[owner]);
+    const size_t most = std::clamp(bytes + reserve, usual, 2 * usual);
     std::vector<std::pair<std::string_view, std::optional<Glob>>> fresh;
     for (const auto name : once) {
         const auto it = table(kind).find(name);
@@ -47,12 +68,15 @@ Messages::Taken Hub::subscribe(uint64_t id, Listener& listener, Kind kind,
         bytes += name.size() + kNameBytes;
         // All who listen by a pattern share what it was read to.
         if (kind == Kind::Pattern && !heard) bytes += glob.emplace(name).bytes();
-        if (bytes > options_.names_bytes_max) return Taken::Full;
+        if (bytes > most) return Taken::Full;
     }
     names_bytes_ = bytes;
     for (auto& [name, glob] : fresh) {
         Name& entry = table(kind)[std::string(name)];
         if (glob) entry.glob = std::move(glob);
+        owned_bytes_[application_of(name)] +=
+            name.size() + kNameBytes +
+            (kind == Kind::Pattern && entry.here.empty() ? entry.glob->bytes() : 0);
         entry.here.emplace(id, &listener);
         changed(kind, name);
     }
@@ -66,8 +90,10 @@ void Hub::unsubscribe(uint64_t id, Kind kind, std::string_view name) {
     auto& names = table(kind);
     const auto it = names.find(name);
     if (it == names.end() || it->second.here.erase(id) == 0) return;
-    names_bytes_ -= name.size() + kNameBytes;
-    if (kind == Kind::Pattern && it->second.here.empty()) names_bytes_ -= it->second.glob->bytes();
+    size_t bytes = name.size() + kNameBytes;
+    if (kind == Kind::Pattern && it->second.here.empty()) bytes += it->second.glob->bytes();
+    names_bytes_ -= bytes;
+    owned_bytes_[application_of(name)] -= bytes;
     changed(kind, name);
     if (it->second.here.empty() && it->second.elsewhere.empty()) names.erase(it);
 }

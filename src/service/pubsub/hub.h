@@ -191,7 +191,8 @@ private:
     Outlet& outlet_;
     std::array<Table, kLastKind> tables_;
     std::map<Source, Heard> heard_;
-    size_t names_bytes_ = 0;  // of the subscriptions here
+    size_t names_bytes_ = 0;                  // of the subscriptions here
+    std::map<uint16_t, size_t> owned_bytes_;  // the same, by application
 
     uint64_t version_ = 0;
     std::set<std::pair<Kind, std::string>> changed_;  // since that version

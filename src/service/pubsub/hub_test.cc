@@ -274,6 +274,20 @@ TEST(PubsubHub, ASubscriptionIsChargedForEachListenerAndOnce) {
     EXPECT_EQ(listen(1, {name}), Messages::Taken::Full);
 }
 
+TEST(PubsubHub, AnApplicationHasAReserveBeyondTheLimit) {
+    Pair p(1600);
+    Ear ear;
+    const auto fits = [&](const std::string& name) {
+        return p.listen(0, ear, Kind::Channel, {name}) != Messages::Taken::Full;
+    };
+    EXPECT_TRUE(fits("@5000/" + std::string(1500, 'x')));
+    EXPECT_FALSE(fits("@5000/a") || fits("a"));
+    EXPECT_TRUE(fits("@6000/a"));
+    EXPECT_FALSE(fits("@6000/b"));
+    p.unlisten(0, ear, Kind::Channel, "@6000/a");
+    EXPECT_TRUE(fits("@6000/b"));
+}
+
 TEST(PubsubHub, APatternIsChargedForWhatItIsReadTo) {
     std::string sets;
     for (char c = 'a'; c <= 'z'; ++c)

@@ -83,11 +83,12 @@ Result<port::Address> BackupCluster::http_address() {
     return address;
 }
 
-Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string& path) {
+Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string& path,
+                                           const std::string& body) {
     int failures = 0;
     for (const PollTimeout patience(options_);;) {
         const port::Address address = TRY(http_address());
-        auto answer = http_ask(address, method, path, seconds(20));
+        auto answer = http_ask(address, method, path, seconds(20), body);
         if (answer && answer->code < 500) return answer;
         const uint64_t lost = link_.connections_lost();
         TRY(link_.demand({"PING"}));

@@ -68,7 +68,8 @@ public:
     // The HTTP port of a node that is up.
     Result<port::Address> http_address();
     // Repeats the request, also at other nodes, until its status is below 500.
-    Result<HttpAnswer> ask_http(const char* method, const std::string& path);
+    Result<HttpAnswer> ask_http(const char* method, const std::string& path,
+                                const std::string& body = "");
     // Sends an idempotent POST. Returns the reason if it was refused, or an empty string.
     Result<std::string> order(const std::string& path);
     // Returns the era (epoch) of fencing tokens, or 0 if none has begun or the node is too old.

@@ -51,8 +51,10 @@ public:
     Result<int> run();
 
 private:
-    Result<json::Value> ask(const char* method, const std::string& query) {
-        const HttpAnswer answer = TRY(cluster_.ask_http(method, "/v1/app?name=" + as_ + query));
+    Result<json::Value> ask(const char* method, const std::string& query,
+                            const std::string& body = "") {
+        const HttpAnswer answer =
+            TRY(cluster_.ask_http(method, "/v1/app?name=" + as_ + query, body));
         if (answer.code == 200) return json::parse_or_null(answer.body);
         return fail(answer.code == 404 ? Errc::NotFound : Errc::Conflict, error_in(answer));
     }
@@ -79,6 +81,7 @@ private:
     Result<> find_in_cluster();
     Result<> find_in_source();
     Result<> load();
+    Result<> check_files(const std::string& bucket);
     Result<> check_data(const SavedKeys& keys);
     Result<int> check_sql();
     Result<int> write(const SavedKeys& keys);
@@ -101,6 +104,8 @@ private:
     bool is_new_ = false;
     std::string rules_;                   // the saved commands and limits of its user
     Sentences buckets_, hosts_, topics_;  // by their saved names
+    std::vector<Claim> claims_;           // all names that go back
+    std::set<std::string> incomplete_;    // files that stay, because the backup lacks their chunks
     std::optional<sql::Rewind> rewind_;
     Sentences left_out_, notes_;
     uint64_t files_ = 0, messages_ = 0, records_ = 0;
@@ -136,13 +141,14 @@ Result<> ApplicationRestore::find_in_source() {
                         " --upgrade first");
     const users::Application owning = is_copy() ? users::Application() : is_new_ ? saved_ : live_;
     for (const Claim& claim : users::further_claims(saved_)) {
-        if (claim.kind > Claim::Kind::Topic)
+        if (claim.kind > Claim::Kind::Etcd)
             notes_.push_back("the data of " + describe(claim) + " stays as it is now");
         else if (!std::ranges::count(owning.names, describe(claim)))
             left_out_.push_back(describe(claim) + ", because " + as_ + " does not own that name");
     }
     const Records list = TRY(source_.records_of(kv::Facet::Topics));
-    for (const Claim& claim : users::claims_of(name_, owning)) {
+    claims_ = users::claims_of(name_, owning);
+    for (const Claim& claim : claims_) {
         if (claim.kind == Claim::Kind::Bucket) buckets_.push_back(claim.name + "/");
         if (claim.kind == Claim::Kind::Vhost) hosts_.push_back(claim.name);
         const auto note = [&](std::string_view, const topic::Listed& listed) {
@@ -181,7 +187,11 @@ Result<> ApplicationRestore::load() {
             TRY(list.need<topic::Listed>(kv::key_of(topic::Table::Name, name))).topic.id;
         bulk.insert({kv::key_of(topic::Table::Small, id), kv::key_of(topic::Table::Batch, id)});
     }
-    const auto is_needed = [](std::string_view name) {
+    const auto is_needed = [this](std::string_view name) {
+        if (name == "@etcd" || name == "@mqtt")
+            return std::ranges::count(claims_,
+                                      name == "@etcd" ? Claim::Kind::Etcd : Claim::Kind::Mqtt,
+                                      &Claim::kind) > 0;
         const std::string unit(catalogue::unit_of(name));
         return !name.starts_with('@') || unit == "@files" || unit == "@topics" || unit == "@queues";
     };
@@ -206,8 +216,10 @@ Result<BucketChanges> ApplicationRestore::changes_of(const std::string& bucket) 
         const auto found = present.find(path);
         const bool is_same = found != present.end() &&
                              found->second == std::pair(entry.etag, std::to_string(entry.version));
-        if (!is_same && !file::envelope_header(manifest.headers)) return;
-        if (!is_same) changes.encrypted.push_back(path);
+        if (!is_same && !incomplete_.contains(path)) {
+            if (!file::envelope_header(manifest.headers)) return;
+            changes.encrypted.push_back(path);
+        }
         changes.kept.insert(path);
         present.erase(path);
     };
@@ -225,6 +237,23 @@ Result<> ApplicationRestore::import_keys(const SavedKeys& keys, bool is_trial) {
     return {};
 }
 
+Result<> ApplicationRestore::check_files(const std::string& bucket) {
+    const BucketChanges changes = TRY(changes_of(bucket));
+    for (const std::string& path : changes.encrypted)
+        left_out_.push_back("the encrypted file " + shown(path));
+    Job job = job_for(bucket);
+    job.kept_paths = &changes.kept;
+    job.is_dry_run = true;
+    auto checked = fetch_files(job);
+    if (!checked && checked.error().code == Errc::NotFound) return {};  // the bucket is newer
+    for (const FetchOutcome outcome = TRY(std::move(checked));
+         const auto& path : outcome.left_out) {
+        left_out_.push_back("the file " + shown(path) + ", whose chunks the backup lacks");
+        incomplete_.insert(path);
+    }
+    return {};
+}
+
 Result<> ApplicationRestore::check_data(const SavedKeys& keys) {
     // This changes nothing, and is refused if the cluster takes no writes.
     TRY(cluster_.link().demand({"SET", "asterias-restore-" + source_.id(), "", "XX"}));
@@ -233,9 +262,13 @@ Result<> ApplicationRestore::check_data(const SavedKeys& keys) {
         left_out_.push_back(count_text(keys.of_rings, "collection") +
                             " in keyspaces of the mode ap");
     for (const std::string& bucket : buckets_)
-        for (const BucketChanges changes = TRY(changes_of(bucket));
-             const auto& path : changes.encrypted)
-            left_out_.push_back("the encrypted file " + shown(path));
+        TRY(check_files(bucket));
+    for (const std::string& name : topics_) {
+        Job job = job_for(name);
+        job.is_dry_run = true;
+        std::ranges::copy(TRY(fetch_topic(job)).left_out, std::back_inserter(left_out_));
+    }
+    TRY(read_small_data(job_for(name_), claims_, [](const Bytes&) { return Result<>(); }));
     for (const std::string& host : hosts_)
         if (const uint64_t count = TRY(count_undelivered(job_for(host))))
             left_out_.push_back(count_text(count, "message") +
@@ -323,6 +356,10 @@ Result<int> ApplicationRestore::write(const SavedKeys& keys) {
         };
         TRY(add(records_, fetch_topic(job)));
     }
+    TRY(read_small_data(job_for(name_), claims_, [this](const Bytes& part) -> Result<> {
+        TRY(ask("POST", "&op=load", part.str()));
+        return {};
+    }));
     if (rewind_) {
         if (rewind_->owns_server) TRY(write_bookmarks());
         TRY(ask("POST", "&op=set&sql=1"));
@@ -340,7 +377,7 @@ void ApplicationRestore::print(uint64_t keys) {
         notes_.push_back("this is left out: " + join_first(left_out_, kThingsNamed));
     if (is_new_ && !options_.dry_run)
         notes_.push_back(
-            fmt::format("{0} is paused, and its buckets have no settings. To use it, run "
+            fmt::format("{0} is paused. To use it, run "
                         "asterias app set {0} --no-paused, and asterias app password {0} for its "
                         "variables",
                         as_));

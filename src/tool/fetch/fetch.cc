@@ -84,7 +84,7 @@ public:
     Result<Records> records_of(kv::Facet facet) override {
         const std::string name = kv::keyspace_name(facet);
         if (std::ranges::count(items_->manifest().left_out, name)) return lacks(*this, name);
-        return Records(*view_, Bytes::copy(prefix_of(name)));
+        return Records(*view_, Bytes::copy(prefix_of(name, kv::Space::Elements)));
     }
     std::string id() const override { return items_->manifest().id; }
     std::string title() const override { return items_->title(); }
@@ -107,12 +107,13 @@ public:
     }
 
 private:
-    static std::string prefix_of(const std::string& keyspace) { return "e" + keyspace + "/"; }
+    static std::string prefix_of(const std::string& keyspace, kv::Space space) {
+        return static_cast<char>(space) + keyspace + "/";
+    }
 
     Result<> load(const archive::Keyspace& keyspace, const restore::Selection& selection,
                   restore::EngineWriter& writer) {
         const bool is_bulk = kv::is_bulk(kv::facet_of(keyspace.name));
-        const std::string prefix = prefix_of(keyspace.name);
         bool is_in_store = false;
         const auto take = [&](const ItemSource::Items& items) {
             for (const kv::Item& item : items) {
@@ -120,9 +121,11 @@ private:
                 if (item.space == kv::Space::Data)
                     is_in_store = item.database() == kv::kFacetDatabase &&
                                   item.user_key() == kv::kFacetKey.view();
-                if (is_in_store && item.space == kv::Space::Elements &&
+                if (is_in_store &&
+                    (item.space == kv::Space::Elements || item.space == kv::Space::Order) &&
                     (!is_bulk || selection.has_bulk_between(key, key)))
-                    writer.add({Bytes::copy(prefix + item.key.str()), item.value});
+                    writer.add({Bytes::copy(prefix_of(keyspace.name, item.space) + item.key.str()),
+                                item.value});
             }
             return run_blocking(writer.flush());
         };

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "core/store/items.h"
-#include "core/users/users.h"
+#include "core/users/owners/claims.h"
 #include "service/restore/replayer.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/restore/options.h"
@@ -23,11 +23,21 @@ Result<T> decoded(const Bytes& bytes) {
     return std::move(*value);
 }
 
+template <>
+inline Result<Bytes> decoded(const Bytes& bytes) {
+    return bytes;
+}
+
 // The collection of one keyspace. It is valid until the next RecordSource::load().
 class Records {
 public:
     // An empty `prefix` stands for a keyspace without records.
     Records(port::EngineSnapshot& view, const Bytes& prefix) : view_(view), prefix_(prefix.str()) {}
+
+    // Returns the collection's records in kv::Space::Order. Requires: it has records.
+    Records ordered() const {
+        return {view_, Bytes::copy(static_cast<char>(kv::Space::Order) + prefix_.substr(1))};
+    }
 
     Result<std::optional<Bytes>> get(const std::string& key) const {
         if (prefix_.empty()) return std::nullopt;
@@ -141,6 +151,12 @@ struct SavedKeys {
 };
 Result<SavedKeys> save_keys(RecordSource& source, const users::Application& application,
                             const RestoreOptions& options);
+
+// Passes the etcd keys, the retained messages and the buckets' settings of an application, as
+// encoded parts of edge/application/small_data.h. Requires: a loaded source.
+using TakePart = std::function<Result<>(const Bytes&)>;
+Result<> read_small_data(const Job& job, const std::vector<users::Claim>& claims,
+                         const TakePart& take);
 
 // The error for a name that the source lacks. `kind` is a word such as "queue".
 std::unexpected<Error> not_saved(const Job& job, std::string_view kind);

@@ -68,18 +68,14 @@ public:
             TRY(job_.load(
                 {[](std::string_view name) { return catalogue::unit_of(name) == "@files"; },
                  std::move(blobs)}));
-        if (job_.is_dry_run) {
-            const auto look = [this](const SavedFile& saved) -> Result<> {
-                TRY(note_existing(saved.path, saved.name.entry));
-                return {};
-            };
-            TRY(for_each_file(look));
-            return conclude();
-        }
-        TRY(make_bucket(*saved_bucket));
         const Records names = TRY(job_.source.records_of(kv::Facet::Files));
         striping_ =
             TRY(names.get_as<kv::Striping>(kv::key_of(Table::Striping))).value_or(kv::Striping());
+        if (job_.is_dry_run) {
+            TRY(for_each_file([this](const SavedFile& saved) { return check(saved); }));
+            return conclude();
+        }
+        TRY(make_bucket(*saved_bucket));
         TRY(for_each_file([this](const SavedFile& saved) { return copy(saved); }));
         TRY(send_small_files());
         return conclude();
@@ -112,7 +108,7 @@ private:
     Result<> make_bucket(const file::StoredBucket& saved) {
         const std::string name = job_.as.substr(0, job_.as.find('/'));
         const resp::Value reply = TRY(job_.link.ask(api::FileCreate{name}));
-        if (reply.is_error() || reply.integer == 0) return {};
+        if (reply.is_error() || reply.integer == 0 || job_.is_loaded) return {};
         if (saved.stamp || saved.is_versioned() || saved.has_event_rules ||
             !saved.shown.arrivals.empty())
             outcome_.notes.push_back("the new bucket " + name +
@@ -145,6 +141,17 @@ private:
         for (const file::Header& header : saved.manifest.headers)
             if (file_commands::is_storable(header)) headers.emplace_back(header.name, header.value);
         return headers;
+    }
+
+    Result<> check(const SavedFile& saved) {
+        if (job_.kept_paths ? job_.kept_paths->contains(saved.path)
+                            : TRY(note_existing(saved.path, saved.name.entry)))
+            return {};
+        if (file::envelope_header(saved.manifest.headers))
+            left_out_[Obstacle::Encrypted].push_back(saved.path);
+        else if (!TRY(read(saved, [](const Bytes&) { return Result<>(); })))
+            left_out_[Obstacle::Damaged].push_back(saved.path);
+        return {};
     }
 
     Result<> copy(const SavedFile& saved) {

@@ -57,16 +57,15 @@ public:
         if (!listed) return not_saved(job_, "topic");
         saved_ = listed->topic;
         origin_ = "restore " + job_.source.id() + " " + std::to_string(saved_.id);
-        TRY(check_target());
+        if (!job_.is_loaded || !job_.is_dry_run) TRY(check_target());
         TRY(job_.load({[](std::string_view name) { return catalogue::unit_of(name) == "@topics"; },
                        {{kv::key_of(topic::Table::Small, saved_.id),
                          kv::key_of(topic::Table::Batch, saved_.id)}}}));
         TRY(read_decisions());
-        if (job_.is_dry_run) return FetchOutcome();
-        TRY(define());
+        if (!job_.is_dry_run) TRY(define());
         for (int32_t index = 0; index < saved_.partitions; ++index)
             TRY(copy_partition(index));
-        if (job_.as == job_.name || job_.group_named) TRY(copy_offsets());
+        if (!job_.is_dry_run && (job_.as == job_.name || job_.group_named)) TRY(copy_offsets());
         constexpr size_t kBatchesNamed = 5;
         if (!outcome_.left_out.empty())
             outcome_.notes.push_back("the backup lacks the " +
@@ -188,7 +187,8 @@ private:
         if (!stored) {
             outcome_.left_out.push_back("offsets " + std::to_string(entry.base()) + " to " +
                                         std::to_string(entry.last) + " of partition " +
-                                        std::to_string(chunk.partition.index));
+                                        std::to_string(chunk.partition.index) +
+                                        (job_.is_loaded ? " of " + job_.name : ""));
             return {};
         }
         const records::Head head = TRY(records::read_head(stored->view()));
@@ -213,7 +213,10 @@ private:
         const topic::Head head = TRY(log.head());
         if (head.end == 0) return {};
         from_kafka::Chunk chunk{.partition = {job_.as, index}, .start = head.start};
-        chunk.from = TRY(send(from_kafka::import_command(chunk.partition, origin_)));
+        // A dry run reads each batch, as a run does that has nothing left to write.
+        chunk.from = job_.is_dry_run
+                         ? head.end
+                         : TRY(send(from_kafka::import_command(chunk.partition, origin_)));
         TRY(log.for_each_entry([&](const topic::Entry& entry) -> Result<> {
             if (entry.is_marker || entry.last < head.start) return {};
             if (!TRY(is_committed(log, entry))) return {};

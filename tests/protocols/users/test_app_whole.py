@@ -205,6 +205,11 @@ def test_an_application_with_every_feature_is_deleted_without_a_remainder(node, 
     with app.kafka() as wire:
         wire.create(name="orders")
         poll(lambda: wire.produce("orders", _kafka.batch(b"x"))[0] == 0, PATIENCE, "a record")
+        writer = {"transactional_id": "all.pay", "producer_epoch": 0}
+        granted = wire.call("InitProducerId", 4, transactional_id="all.pay", timeout_ms=600_000)
+        writer |= {"producer_id": granted.producer_id}
+        wire.call("AddPartitionsToTxn", 3, topics=[{"name": "orders", "partitions": [0]}], **writer)
+        assert wire.call("ListTransactions", 2).transactions[0].state == "Ongoing"
     root.call("TOPIC.CREATE", "shared")
     root.call("TOPIC.COMMIT", "shared", "all.readers", "0:0")
     device = _mqtt.eventually(node.mqtt, "device", login=login, clean=False, version=4)
@@ -212,9 +217,7 @@ def test_an_application_with_every_feature_is_deleted_without_a_remainder(node, 
     for topic in "all", "all/state":
         device.publish(topic, "on", retain=True)
     device.leave()
-    routes = _etcd.Routes(node.etcd)
-    token = poll(lambda: routes.login(*login), PATIENCE, "the etcd port", ignoring=_etcd.Refused)
-    etcd = _etcd.Routes(node.etcd, token)
+    etcd = app.etcd()
     etcd.put("/all/a", "1", lease=etcd.ask("lease/grant", {"TTL": 600})["ID"])
     etcd.put("/all/b", "1")
     with pytest.raises(_etcd.Refused):
@@ -233,6 +236,8 @@ def test_an_application_with_every_feature_is_deleted_without_a_remainder(node, 
     order(node, "app", "delete", "all", "--yes")
     again = App(node, "all", "--names", names)  # it would be refused if anything were left
     assert again.redis.call("FUNCTION", "LIST") == []
+    with again.kafka() as wire:
+        assert wire.call("ListTransactions", 2).transactions == []
     assert "all.readers" not in str(root.call("TOPIC.GROUPS", "shared"))
     assert order(node, "mqtt", "list")["sessions"] == []
     assert int(order(node, "etcd", "status")["leases"]) == 0
@@ -275,21 +280,32 @@ def test_one_application_is_restored_beside_its_neighbour(node, blog, tmp_path, 
     app.redis.call("HSET", "cache:big", *(word for n in range(5000) for word in (n, "v")))
     pipeline(app.redis, ["FUNCTION", "LOAD", COUNTER], ["MOVE", "large", 9])
     pay(1)
+    order(node, "app", "set", how, "--names", f"etcd:/{how}/* mqtt:{how}/#")
+    etcd, device = app.etcd(), app.mqtt()
+    saved = {f"/{how}/{number}": str(number) for number in range(130)}
+    for key, value in saved.items():
+        etcd.put(key, value)
+    etcd.put(f"/{how}/leader", lease=etcd.ask("lease/grant", {"TTL": 600})["ID"])
+    device.publish(f"{how}/state", 50_000 * "x", retain=True)
     before = books_of(app)
     if how == "by-hand":
         moment = "--id", order(node, "backup", store)["id"]
     else:
         order(node, "backup", "schedule", store, "--unencrypted")
         order(node, "backup", "now")
-        planned = order(node, "restore", store, "--dry-run", "--app", how, "--as", "staging")
+        planned = order(node, "restore", store, "--dry-run", "--app", how, "--to", "latest")
         moment = "--to", planned["id"]
     pay(2)
+    for key in "1", "newer":
+        etcd.put(f"/{how}/{key}", "later")
+    for topic in "state", "newer":
+        device.publish(f"{how}/{topic}", "later", retain=True)
     pipeline(app.redis, ["FUNCTION", "FLUSH"], ["MOVE", "sum", 3])
     app.s3.delete_object(Bucket=how, Key="bill-1")
     later, words = books_of(app), ("restore", store, "--app", how, *moment)
     assert "--yes" in operate(node, *words).stderr
 
-    order(node, *words, "--as", "staging")
+    assert "does not own" in operate(node, *words, "--as", "staging", "--partial").stderr
     assert not order(node, "app", "list", "staging")["applications"][0]["enabled"]
     order(node, "app", "set", "staging", "--no-paused")
     assert books_of(App(node, "staging", verb="password")) == before != later == books_of(app)
@@ -297,6 +313,10 @@ def test_one_application_is_restored_beside_its_neighbour(node, blog, tmp_path, 
 
     order(node, *words, "--yes")
     assert books_of(app) == before and blog.redis.call("GET", "paid") == b"2"
+    assert app.etcd().keys(**_etcd.prefix(f"/{how}/")) == saved
+    device = app.mqtt()
+    device.subscribe(f"{how}/#")
+    assert len(device.receive().payload) == 50_000 and app.row()["others"] == len(saved) + 1
 
 
 def test_full_queues_metadata_rules_and_keys_of_the_mode_ap_come_back(node, root, tmp_path):
@@ -345,3 +365,43 @@ def test_a_restore_changes_nothing_if_a_part_cannot_come_back(node, tmp_path):
     assert app.redis.call("GET", "newer") == b"1"
     assert operate(node, *words, "--partial").returncode == 4
     assert app.connect().call("GET", "newer") is None
+
+
+def test_a_bucket_that_is_made_again_gets_its_settings(node, tmp_path):
+    app, bucket = App(node, "site"), {"Bucket": "site"}
+    cors = [{"AllowedMethods": ["GET"], "AllowedOrigins": ["*"]}]
+    rules = [{"ID": "old", "Filter": {}, "Status": "Enabled", "Expiration": {"Days": 9}}]
+    app.s3.put_bucket_cors(**bucket, CORSConfiguration={"CORSRules": cors})
+    app.s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
+    app.s3.put_bucket_lifecycle_configuration(**bucket, LifecycleConfiguration={"Rules": rules})
+    order(node, "backup", tmp_path)
+    words = "restore", tmp_path, "--app", "site", "--id", "latest", "--yes"
+    order(node, "app", "delete", "site", "--yes")
+    for name in "site-copy", "site":
+        order(node, *words, "--as", name)
+        assert "application-paused" in operate(node, "why", "--json").stdout
+        order(node, "app", "set", name, "--no-paused")
+        s3 = App(node, name, verb="password").s3
+        assert s3.get_bucket_cors(Bucket=name)["CORSRules"] == cors
+        assert s3.get_bucket_versioning(Bucket=name)["Status"] == "Enabled"
+        s3.put_object(Bucket=name, Key="a")
+        assert ("Expiration" in s3.head_object(Bucket=name, Key="a")) == (name == "site")
+
+
+def test_etcd_and_mqtt_obey_the_quota(node):
+    app = App(node, "tiny", "--names", "etcd:/tiny/* mqtt:tiny/#", "--quota", "4KiB")
+    etcd, device = app.etcd(), app.mqtt()
+    etcd.put("/tiny/a", 5000 * "x")
+    poll(lambda: device.publish("tiny/a", "x", retain=True) == 0x97, PATIENCE, "the refusal")
+    with pytest.raises(_etcd.Refused, match="space exceeded"):
+        etcd.put("/tiny/b")
+    assert device.publish("tiny/a", "", retain=True) < 128
+    assert etcd.ask("kv/deleterange", _etcd.prefix("/tiny/"))["deleted"] == "1"
+    assert "application-bytes-max" in operate(node, "why").stdout
+
+
+def test_only_an_administrator_lets_the_node_restore(node, shop):
+    add_user(node, "olga", "--role", "writer", "--rules", "+asterias.operate")
+    for method, op in ("POST", "restore&to=latest"), ("POST", "load"), ("GET", "restore-status"):
+        http_as(node, "olga").ask(method, f"/v1/app?name=shop&op={op}").refused(409, "administ")
+    post(node, "op=load&name=shop").refused(409, "is running")

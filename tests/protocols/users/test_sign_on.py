@@ -15,6 +15,7 @@ from _http import Http
 from _kafka import Wire, servers
 from _provider import CLIENT, CLIENT_SECRET, Provider, new_key
 from _s3 import client, code_of, content, make_bucket, send
+from _sites import Standby
 from _tap import PATIENCE, poll
 from _tls import certificates
 from _users import add_user, close, http_as, operate, order
@@ -227,6 +228,30 @@ def test_a_temporary_key_has_the_rights_and_the_life_of_its_parent(cluster, node
     assert code_of(guessed.assume_role, **ROLE) == "SignatureDoesNotMatch"
     order(node, "user", "key", "shop", "--revoke", parent[0])
     assert code_of(s3.list_buckets) == "InvalidAccessKeyId"
+
+
+def test_a_temporary_key_does_not_open_a_later_application_of_that_name(node):
+    parent = "fixed-key", "fixed-secret"
+    path = "/v1/app?op=create&name=again&key_id=" + parent[0]
+    creation = "POST", path, json.dumps({"key_secret": parent[1]})
+    http_as(node, "root").ask(*creation).ok()
+    key = key_in(client(node, parent, service="sts").assume_role(**ROLE))
+    order(node, "app", "delete", "again", "--yes")
+    http_as(node, "root").ask(*creation).ok()
+    assert code_of(client(node, key).list_buckets) == "InvalidAccessKeyId"
+    order(node, "app", "delete", "again", "--yes")
+
+
+def test_a_switch_of_sites_ends_the_sessions(start_cluster):
+    primary = start_cluster(nodes=1)
+    (node,) = primary.nodes
+    add_user(node, "root", "--role", "admin")
+    session = session_of(node, "root")
+    standby = start_cluster(Standby(order(node, "site", "invite")["token"], nodes=1))
+    poll(lambda: "lag_ms" in operate(standby.nodes[0], "site", "--json").stdout, PATIENCE, "a copy")
+    whoami(node, session).ok()
+    order(standby.nodes[0], "site", "promote")
+    poll(lambda: whoami(node, session).status == 401, PATIENCE, "the end of the session")
 
 
 def test_a_policy_only_narrows_a_temporary_key(node, provider):

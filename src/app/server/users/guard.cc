@@ -172,17 +172,18 @@ void Guard::take(users::Table stored) {
     publish(std::move(stored));
 }
 
-std::string Guard::admit_applier() {
+std::string Guard::admit_child(const char* name) {
     const std::string id = random_digits(edge::kTokenIdDigits);
-    std::string token = "ast_" + id + "_" + random_digits(edge::kTokenSecretDigits);
-    set_applier(
-        users::User{.enabled = true, .tokens = {{id, digest(token)}}, .roles = {{"admin"}}});
-    return token;
+    const std::string token = "ast_" + id + "_" + random_digits(edge::kTokenSecretDigits);
+    set_child(name,
+              users::User{.enabled = true, .tokens = {{id, digest(token)}}, .roles = {{"admin"}}});
+    return "ASTERIAS_PASSWORD=" + token;
 }
 
-void Guard::set_applier(std::optional<users::User> user) {
+void Guard::set_child(const char* name, std::optional<users::User> user) {
     const std::lock_guard lock(take_mutex_);
-    applier_ = std::move(user);
+    children_.erase(name);
+    if (user) children_[name] = std::move(*user);
     users::Table stored = directory_->table();
     stored.users = sealed_;
     publish(std::move(stored));
@@ -193,7 +194,8 @@ void Guard::publish(users::Table stored) {
     stored_users_.set(std::ssize(stored.users));
     stored.users = unsealed(stored.users);
     users::UserMap own = configured_;
-    if (applier_) own[kApplier] = *applier_;
+    for (const auto& [name, user] : children_)
+        own[name] = user;
     auto next = std::make_shared<edge::Directory>(std::move(stored), own, directory_.get());
     runtime::Users::Lists lists;
     const edge::DirectoryPtr earlier = directory_;  // so that it is not freed under the lock

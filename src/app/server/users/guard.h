@@ -53,11 +53,10 @@ public:
     const users::UserMap& configured() const { return configured_; }
     // On any thread. It takes time for each user that has changed.
     void take(users::Table stored);
-    // Returns a new token of an administrator that only this process knows. The cluster does not
-    // store that user, and does not count it as its last administrator.
-    static constexpr const char* kApplier = "@apply";
-    std::string admit_applier();
-    void dismiss_applier() { set_applier(std::nullopt); }
+    // Returns ASTERIAS_PASSWORD= with a new token of an administrator that only this process knows.
+    // The cluster does not store that user, and does not count it as its last administrator.
+    std::string admit_child(const char* name);
+    void dismiss_child(const char* name) { set_child(name, std::nullopt); }
     // Answers the logins that wait, because the node is stopping.
     void stop_logins() { passwords_.stop(); }
     // Before the doors open. The keeper outlives them.
@@ -102,7 +101,7 @@ private:
     // These two require that take_mutex_ is held.
     void publish(users::Table stored);
 
-    void set_applier(std::optional<users::User> user);
+    void set_child(const char* name, std::optional<users::User> user);
     users::StoredUsers unsealed(const users::StoredUsers& stored);
 
     // How many access keys there are, by their master key and by whether this node can read them.
@@ -116,7 +115,7 @@ private:
     users::UserMap configured_;
     edge::AccountPtr oldest_;             // the oldest user with an scrypt hash, or null
     users::StoredUsers sealed_, opened_;  // the last argument and result of unsealed()
-    std::optional<users::User> applier_;
+    users::UserMap children_;
     UserKeeper* keeper_ = nullptr;
     mutable std::mutex directory_mutex_;
     edge::DirectoryPtr directory_;

@@ -3,7 +3,7 @@
 #include "app/server/users/guard.h"
 #include "base/ascii.h"
 #include "base/text.h"
-#include "core/site/phase.h"
+#include "core/site/state.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 #include "edge/shared/users/sealed.h"
@@ -18,6 +18,10 @@ constexpr size_t kPassBlockBytes = 128;  // hides the length of a password
 
 std::string_view context_of(edge::Passes::Use use) {
     return use == edge::Passes::Use::S3 ? "s3" : "console";
+}
+
+uint64_t promotions_of(const catalogue::Catalogue& known) {
+    return site::state_of(known).role.epoch;
 }
 
 // No backup has the client's secret, so the pass key alone cannot name another user or group.
@@ -54,7 +58,9 @@ void NodePasses::configure(const config::Settings& settings) {
 }
 
 void NodePasses::on_catalogue() {
-    if (access_->catalogue()->section(catalogue::Section::PassKey).view() != state()->stored)
+    const node::CataloguePtr known = access_->catalogue();
+    if (known->section(catalogue::Section::PassKey).view() != state()->stored ||
+        promotions_of(*known) != state()->promotions)
         publish(*state());
 }
 
@@ -68,6 +74,9 @@ void NodePasses::publish(State next) {
         next.key = next.stored = access_->catalogue()->section(catalogue::Section::PassKey).str();
     if (!edge::unseal(&cipher_, kOfPassKey, next.key) || next.key.size() != cipher_.kKeyBytes)
         next.key.clear();
+    // A switch of sites ends all passes, because end_all() at the new primary cannot reach them.
+    if (access_) next.promotions = promotions_of(*access_->catalogue());
+    if (!next.key.empty()) next.key = cipher_.derive(next.key, std::to_string(next.promotions));
     next.key_id = next.key.empty() ? "" : cipher_.derive(next.key, "id").substr(0, 8);
     const bool is_in_use = !next.stored.empty() || !issuer().empty() || !first_master_key().empty();
     {

@@ -55,6 +55,7 @@ private:
     struct State {
         std::string stored{};         // the section of the catalogue
         std::string key{}, key_id{};  // empty if the section is missing, or cannot be opened
+        uint64_t promotions = 0;      // of the pair of sites
         std::vector<oidc::Mapping> mappings{};
     };
     enum class KeyChange : uint8_t { Create, Replace, Reseal };

@@ -26,6 +26,7 @@ const COLUMNS = ["Name", "Size", "Keys", "Queues", "Topics", "Files", "Clients",
 const QUOTA_HINT = "For example 10 GiB, for keys, messages and files together. Empty for none.";
 
 const apps = new Source((after) => look("app", { after }), 5e3);
+const lastRestore = new Source(() => look("app", { op: "restore-status" }));
 
 async function issue(query) {
   const { name, variables } = await order("app", { ...query, reached: location.hostname });
@@ -117,6 +118,60 @@ const remove = ({ name }) =>
     },
   });
 
+const restore = ({ name }) =>
+  dialog({
+    title: `Restore ${name}`,
+    verb: "Restore",
+    danger: true,
+    body: [
+      h("p", "It goes back to a moment of the scheduled backups. The others keep serving."),
+      field(
+        "Moment",
+        input("to", { required: true }),
+        "For example 10min ago, or 2026-03-01 09:12:40 in UTC.",
+      ),
+      field(
+        "Into the application",
+        input("as", { required: true }),
+        `A new name makes a paused copy. The name ${name} replaces its present data.`,
+      ),
+      field(
+        "Passphrase of the backups",
+        input("passphrase", { type: "password", autocomplete: "new-password" }),
+        "Empty if they are not encrypted.",
+      ),
+    ],
+    async submit({ to, as, passphrase }) {
+      await order("app", { op: "restore", name, to, as: as.trim(), replace: 1 }, { passphrase });
+      await lastRestore.refresh();
+      return `The restore of ${name} has begun.`;
+    },
+  });
+
+const resume = ({ name }) =>
+  dialog({
+    title: `Resume ${name}`,
+    verb: "Resume",
+    body: h("p", "It can then log in. If its restore was interrupted, repeat the restore instead."),
+    async submit() {
+      await order("app", { op: "set", name, paused: 0 });
+      await apps.refresh();
+      return `Resumed ${name}.`;
+    },
+  });
+
+function restoreCard() {
+  const { name, state, output } = lastRestore.get().value ?? {};
+  return (
+    !!name &&
+    card(
+      `Restore of ${name}`,
+      badge(state === "failed" ? "critical" : "note", state),
+      h("p.stored", output || "It continues if you leave this page."),
+    )
+  );
+}
+
 function appRow(app) {
   const { name } = app;
   const db = may("operate") && app.database; // the application itself sees its database as 0
@@ -145,6 +200,8 @@ function appRow(app) {
         act("Quota", setQuota),
         act("Secrets", renew),
         app.passwords > 1 && act("Retire", retire),
+        !app.enabled && act("Resume", resume),
+        act("Restore", restore),
         act("Delete", remove),
       ],
     ),
@@ -161,6 +218,7 @@ export function appsPage() {
       may("edit_users") && button("Create application", create, { kind: "primary" }),
     ),
     trouble(error),
+    may("edit_users") && restoreCard(),
     all?.length > 0 &&
       card(
         "In use",

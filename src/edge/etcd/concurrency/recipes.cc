@@ -72,6 +72,8 @@ void transact(EtcdCall& call, const etcd::TxnRequest& txn, Done<etcd::Stepped> d
         if (use == etcd::Use::Put) effect = etcd::Effect::Grows;
     });
     if (denied) return call.fail(as_in_recipes(call.denial(denied->view())));
+    if (effect == etcd::Effect::Grows && !call.parts().gateway.admits_growth(call.user()))
+        return call.fail(as_in_recipes(etcd::kNoSpace.status()));
     const bool is_only_own = !may(call.user(), etcd::Use::Put, {});
     call.parts().backend.step(
         etcd::command_of(etcd::Step::Txn, effect, etcd::encode(txn),

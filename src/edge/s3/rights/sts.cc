@@ -47,6 +47,11 @@ Checked<KeyOrder> key_order_in(const std::string& form) {
     return order;
 }
 
+// A later user with the same name and the same access key has another serial number.
+std::string proof_of(const edge::Guard& guard, const edge::User& user, std::string_view secret) {
+    return guard.digest(secret) + std::to_string(user.account ? user.account->user.serial : 0);
+}
+
 // The exchange must outlive the task.
 port::Task<Checked<std::string>> read_sts_body(edge_web::Exchange& exchange) {
     for (std::string body; body.size() <= kStsRequestBytesMax;) {
@@ -76,7 +81,7 @@ Checked<edge::Pass> pass_of_signer(S3Parts& parts, edge_web::Exchange& exchange,
     return edge::Pass{.user = user.name,
                       .expires = second + kStsSecondsUsual,
                       .parent_key = user.token,
-                      .proof = parts.guard->digest(secret.value_or(""))};
+                      .proof = proof_of(*parts.guard, user, secret.value_or(""))};
 }
 
 // The references must outlive the task.
@@ -167,7 +172,7 @@ Checked<edge::User> holder_of_temporary_key(edge::Guard& guard, const s3::Claim&
     const edge::DirectoryPtr known = guard.directory();
     const auto secret = known->secret_of(pass->parent_key, second);
     auto user = secret ? known->by_token(pass->parent_key, *secret, second) : std::nullopt;
-    if (!user || user->name != pass->user || guard.digest(*secret) != pass->proof)
+    if (!user || user->name != pass->user || proof_of(guard, *user, *secret) != pass->proof)
         return unknown(
             "the access key that has called AssumeRole is revoked or expired, or its user is off");
     user->pass = pass;

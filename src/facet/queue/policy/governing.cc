@@ -121,7 +121,7 @@ Checked<bool> set_policy(Store& store, const Request& request) {
     const std::string key = key_of_policy(request.is_operator, request.step.name);
     const auto old = store.get_as<Policy>(key);
     if (!old) {
-        TRY(store.check_room_for_definition());
+        TRY(store.check_room_for_definition(name.host));
         if (stored_policies(store, name.host, request.is_operator).size() >= kPoliciesMax)
             return fault(Code::PreconditionFailed,
                          "this vhost has 4096 policies (queue-policies-max); let one pattern "

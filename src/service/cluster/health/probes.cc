@@ -117,7 +117,10 @@ port::Task<std::string> find_lag(ClusterAccess& access, CatchUp& catch_up,
         if (report && report->cluster == access.identity().founding.cluster)
             reports.push_back(std::move(*report));
     }
-    if (2 * reports.size() <= reached.size())
+    // A node that has just started may have connected only since it has made the list. Its own
+    // report alone would show no lag.
+    const std::vector<catalogue::Member> reached_now = co_await access.reachable();
+    if (2 * reports.size() <= std::max(reached.size(), reached_now.size()))
         co_return "too few nodes have reported their replicas";
     co_await access.pause(kApplyTime);
     const auto shards = co_await access.status();

@@ -1,4 +1,4 @@
-// app/server/start_file/applier.h: applies the file of the setting `apply`
+// app/server/children/applier.h: applies the file of the setting `apply`
 // (docs/internals/adr/0112-apply.md).
 // 1. A child process runs `asterias apply`, with a token that only this node accepts, and only
 //    while that process runs.

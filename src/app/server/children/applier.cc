@@ -1,15 +1,6 @@
-#include "app/server/start_file/applier.h"
+#include "app/server/children/applier.h"
 
-#include <algorithm>
-#include <csignal>
-#include <fcntl.h>
-#include <spawn.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include "app/config/contradictions.h"
-#include "app/server/gateways.h"
+#include "app/server/children/own_command.h"
 #include "app/server/users/guard.h"
 #include "base/backoff.h"
 #include "client/console/text_file.h"
@@ -20,70 +11,16 @@
 #include "wire/text.h"
 
 namespace asterias::app {
-namespace {
 
-constexpr const char* kThisProgram = "/proc/self/exe";
-constexpr Duration kApplierLook = milliseconds(50);
-
-// A command of this program, whose output is kept in memory. The destructor kills it.
-class OwnCommand {
-public:
-    OwnCommand(std::vector<std::string> words, const std::string& password) {
-        constexpr std::string_view kVariable = "ASTERIAS_PASSWORD=";
-        std::string own = std::string(kVariable) + password;
-        std::vector<char*> arguments(words.size() + 1), variables{own.data()};
-        std::ranges::transform(words, arguments.begin(),
-                               [](std::string& word) { return word.data(); });
-        for (char** one = environ; *one; ++one)
-            if (!std::string_view(*one).starts_with(kVariable)) variables.push_back(*one);
-        variables.push_back(nullptr);
-        posix_spawn_file_actions_t files;
-        ::posix_spawn_file_actions_init(&files);
-        for (const int stream : {STDOUT_FILENO, STDERR_FILENO})
-            ::posix_spawn_file_actions_adddup2(&files, output_.get(), stream);
-        ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-        ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-        posix_spawnattr_t how;  // its mask of signals is empty
-        ::posix_spawnattr_init(&how);
-        ::posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-        error_ =
-            ::posix_spawn(&pid_, kThisProgram, &files, &how, arguments.data(), variables.data());
-        ::posix_spawnattr_destroy(&how);
-        ::posix_spawn_file_actions_destroy(&files);
-    }
-    OwnCommand(const OwnCommand&) = delete;
-    ~OwnCommand() {
-        if (pid_ > 0) ::kill(-pid_, SIGKILL);
-        has_ended(0);
-    }
-
-    bool has_ended(int flags) {
-        if (pid_ > 0 && TEMP_FAILURE_RETRY(::waitpid(pid_, &status_, flags)) != 0) pid_ = 0;
-        return pid_ <= 0;
-    }
-    bool has_succeeded() const { return status_ == 0; }
-    std::string output() const {
-        if (error_ != 0) return runtime::errno_error(error_, "start asterias apply").context;
-        std::string text(std::max<off_t>(::lseek(output_.get(), 0, SEEK_END), 0), '\0');
-        text.resize(std::max<ssize_t>(::pread(output_.get(), text.data(), text.size(), 0), 0));
-        return text.empty() ? "asterias apply was killed" : text;
-    }
-
-private:
-    runtime::Fd output_{::memfd_create("asterias-apply", MFD_CLOEXEC)};
-    pid_t pid_ = 0;
-    int error_ = 0, status_ = -1;
-};
-
-}  // namespace
+constexpr const char* kApplier = "@apply";
 
 Result<> check_start_file(const config::Settings& settings) {
     if (settings.apply.empty()) return {};
     if (!settings.tls_client_ca.empty() && settings.tls_cert.empty())
         return fail(Errc::InvalidArgument,
                     "With tls-client-ca, it needs a tls-cert that is also valid for a client.\n");
-    OwnCommand check({"asterias", "apply", "--check", settings.apply}, "");
-    check.has_ended(0);
+    OwnCommand check({"asterias", "apply", "--check", settings.apply}, {"ASTERIAS_PASSWORD="});
+    check.has_ended(true);
     if (check.has_succeeded()) return {};
     return fail(Errc::InvalidArgument, check.output());
 }
@@ -118,21 +55,12 @@ std::vector<admin::Finding> Applier::findings() const {
              "again within a minute"}};
 }
 
-// The child connects to a port that this process holds, so it need not verify the certificate.
 std::vector<std::string> Applier::command() const {
     const config::Settings& settings = parts_.settings;
-    const port::Address own{config::is_wildcard(settings.host) ? "127.0.0.1" : settings.host,
-                            parts_.gateways.addresses().at("http").port};
     std::vector<std::string> words;
     const auto add = [&](std::initializer_list<std::string> first) {
         words.insert(words.end(), first);
-        words.insert(words.end(),
-                     {"--node", own.describe(), "--profile=none", "--user", Guard::kApplier});
-        if (settings.secure || !settings.tls_cert.empty() || parts_.gateways.clients_need_tls())
-            words.emplace_back("--tls-no-verify");
-        if (!settings.tls_client_ca.empty())
-            words.insert(words.end(),
-                         {"--tls-cert", settings.tls_cert, "--tls-key", settings.tls_key});
+        add_own_login(words, kApplier, settings, parts_.gateways);
     };
     // Two nodes that began at once could each write another header into a new store of backups.
     const bool takes_turns = parts_.access.catalogue()->nodes.size() > 1;
@@ -147,7 +75,7 @@ std::vector<std::string> Applier::command() const {
 port::Task<> Applier::pause(Duration time) {
     const Instant end = parts_.access.now() + time;
     while (!stops_ && !is_due_ && parts_.access.now() < end)
-        co_await port::sleep(parts_.access.shard(), 4 * kApplierLook);
+        co_await port::sleep(parts_.access.shard(), 4 * kChildLook);
 }
 
 port::Task<> Applier::run() {
@@ -167,10 +95,10 @@ port::Task<> Applier::run() {
 port::Task<bool> Applier::attempt() {
     const std::string digest =
         runtime::sha256_digits(read_text_file(parts_.settings.apply).value_or(""));
-    OwnCommand child(command(), parts_.guard.admit_applier());
-    while (!stops_ && !child.has_ended(WNOHANG))
-        co_await port::sleep(parts_.access.shard(), kApplierLook);
-    parts_.guard.dismiss_applier();
+    OwnCommand child(command(), {parts_.guard.admit_child(kApplier)});
+    while (!stops_ && !child.has_ended())
+        co_await port::sleep(parts_.access.shard(), kChildLook);
+    parts_.guard.dismiss_child(kApplier);
     if (stops_) co_return false;
     const bool is_applied = child.has_succeeded();
     const std::string output = child.output();
