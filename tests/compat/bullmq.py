@@ -3,8 +3,8 @@
 
 Runs the default tests of BullMQ against $ASTERIAS, with their default prefix, in a network
 namespace that has only loopback. CHECKOUT is taskforcesh/bullmq at the tag v6.2.0, in which you
-have installed the packages and run `npm run pretest`. Its default tests leave out those with fixed
-addresses.
+have installed the packages and run `npm run pretest` and `npx tsc -p tsconfig-cjs.json`. Its
+default tests leave out those with fixed addresses.
 
   against=LIST  one run for each number of partitions, `app` for an application's login with TLS,
                 or `redis` for the installed Redis (1,8)

@@ -3,17 +3,19 @@
 
 Runs the integration tests of librdkafka against three nodes of $ASTERIAS, in a network namespace
 that has only loopback. CHECKOUT is confluentinc/librdkafka at the tag v2.14.1, in which you have
-built tests/test-runner. Tests that need Kafka's tools are skipped unless $KAFKA_HOME names a
+built tests/test-runner. Tests that need Kafka's tools cannot pass unless $KAFKA_HOME names a
 distribution of Kafka.
 
   protocol=consumer  consumers use group.protocol=consumer instead of classic
+  against=app        clients use TLS and the login of an application that owns all topics; Kafka's
+                     tools are not used, because the suite gives them no login
   mode=quick         the suite's quick mode, which leaves out parts of many tests
   jobs=N             so many tests run at a time (8)
   unit=NUMBER        only the tests with this number, such as 0081; may be repeated
 
-The logs go to build/compat/librdkafka-PROTOCOL. The exit code is 1 if a test fails and
-librdkafka-2.14.1.txt does not say why. A run of all tests in full mode with $KAFKA_HOME writes its
-figures into docs/compatibility.md.
+The logs go to build/compat/librdkafka-PROTOCOL, or librdkafka-PROTOCOL-app. The exit code is 1 if
+a test fails and neither this file nor librdkafka-2.14.1.txt says why. A run of all tests in full
+mode with Kafka's tools writes its figures into docs/compatibility.md.
 """
 import collections
 import concurrent.futures
@@ -24,15 +26,19 @@ import pathlib
 import re
 import subprocess
 import sys
+from collections.abc import Iterator
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 
 import _sandbox
-from _cluster import ROOT, Cluster
+from _cluster import ROOT, Cluster, Node
 from _kafka import servers, wait_for_brokers
+from _secure import SecureCluster
 from _table import Table, Unknown, record
+from _tap import PATIENCE, poll
 from _users import ROOT_PASSWORD, close
+from confluent_kafka.admin import AdminClient
 
 TABLE = HERE / "librdkafka-2.14.1.txt"
 KAFKA_VERSION = "4.0.0"  # the suite chooses tests and expected answers by this version
@@ -43,10 +49,16 @@ LONG = re.compile(r"0113|0103|0102|0098|0089|0091|0086|0084|0077|0052|0045|0030|
 ALONE = re.compile(r"0109|_auth$|Acls|Scram|AlterConfigs")
 # These tests skip themselves unless the client logs in.
 LOGS_IN = re.compile(r"0135|0142|authorized_ops")
-LOGIN = (
-    "security.protocol=SASL_PLAINTEXT\nsasl.mechanisms=PLAIN\n"
-    f"sasl.username=root\nsasl.password={ROOT_PASSWORD}\n"
-)
+# These tests need rights to the cluster, which an application lacks.
+NEEDS_ADMIN = re.compile(r"Acls|Scram|AlterConfigs|DescribeTopics|DescribeCluster|authorized_ops")
+# These tests call Kafka's tools, and do not skip themselves without them.
+NEEDS_TOOLS = re.compile(r"0045_subscribe_update_(topic_remove|non_exist_and_partchange)")
+LOGIN = {
+    "security.protocol": "SASL_PLAINTEXT",
+    "sasl.mechanisms": "PLAIN",
+    "sasl.username": "root",
+    "sasl.password": ROOT_PASSWORD,
+}
 PASSED, SKIPPED, FAILED = "passed", "skipped", "failed"
 
 
@@ -101,35 +113,61 @@ def outcome(log, test, part):
     return PASSED, ""
 
 
+def create_application(cluster: SecureCluster) -> dict[str, str]:
+    """Returns the settings of its clients. The suite's names of groups have no common prefix."""
+    variables = cluster.operator.asks("app", "create", "suite", "--names", "topic:*")["variables"]
+    authority = pathlib.Path(cluster.directory, "ca.crt")
+    authority.write_text(cluster.operator.does("profile", "authority"))
+    login = {
+        "security.protocol": variables["KAFKA_SECURITY_PROTOCOL"],
+        "sasl.mechanisms": variables["KAFKA_SASL_MECHANISM"],
+        "sasl.username": variables["KAFKA_SASL_USERNAME"],
+        "sasl.password": variables["KAFKA_SASL_PASSWORD"],
+        "ssl.ca.location": str(authority),
+    }
+
+    def lists_all_brokers(node: Node) -> bool:
+        client = AdminClient({"bootstrap.servers": servers(node), **login})
+        return len(client.list_topics(timeout=PATIENCE).brokers) == len(cluster.nodes)
+
+    poll(lambda: all(map(lists_all_brokers, cluster.nodes)), PATIENCE, "all brokers")
+    return login
+
+
 @contextlib.contextmanager
-def brokers(scenario):
-    """A cluster with the defaults that the suite expects."""
+def brokers(scenario: str, as_app: bool) -> Iterator[tuple[Cluster, dict[str, str]]]:
+    """A cluster with the defaults that the suite expects, and the settings for logging in."""
     creates = "no" if scenario == "noautocreate" else "yes"
     options = ["--kafka-partitions", "4", "--kafka-create-topics", creates]
     options += ["--kafka-initial-rebalance-delay", "3s"]
-    with Cluster(kafka=True, options=options) as cluster:
-        wait_for_brokers(cluster)
-        yield cluster
+    with (SecureCluster if as_app else Cluster)(kafka=True, options=options) as cluster:
+        if isinstance(cluster, SecureCluster):
+            yield cluster, create_application(cluster)
+        else:
+            wait_for_brokers(cluster)
+            yield cluster, {}
         cluster.expect_alive()
 
 
 class Suite:
-    def __init__(self, checkout, protocol, quick):
+    def __init__(self, checkout: str, protocol: str, quick: bool, as_app: bool) -> None:
         self.folder = pathlib.Path(checkout, "tests").absolute()
-        self.protocol, self.quick = protocol, quick
-        self.logs = ROOT / f"build/compat/librdkafka-{protocol}"
+        self.protocol, self.quick, self.as_app = protocol, quick, as_app
+        self.tools = None if as_app else os.environ.get("KAFKA_HOME")
+        self.logs = ROOT / f"build/compat/librdkafka-{protocol}{'-app' if as_app else ''}"
         self.logs.mkdir(parents=True, exist_ok=True)
 
-    def environment(self, run, cluster):
+    def environment(self, run: Run, cluster: Cluster, login: dict[str, str]) -> dict[str, str]:
         """The suite reads many variables, so the process inherits only those that Java needs."""
         addresses = servers(*cluster.nodes)
         settings = pathlib.Path(cluster.directory, f"{run}.conf")
-        login = LOGIN if LOGS_IN.search(str(run)) else ""
-        settings.write_text(f"bootstrap.servers={addresses}\n{login}")
+        lines = "".join(f"{name}={value}\n" for name, value in login.items())
+        settings.write_text(f"bootstrap.servers={addresses}\n{lines}")
         variables = {
             "PATH": os.environ["PATH"],
+            "LD_LIBRARY_PATH": f"{self.folder.parent}/src:{self.folder.parent}/src-cpp",
             "JAVA_HOME": os.environ.get("JAVA_HOME"),
-            "KAFKA_PATH": os.environ.get("KAFKA_HOME"),
+            "KAFKA_PATH": self.tools,
             "LOG_DIR": cluster.directory,
             "BROKERS": addresses,
             "RDKAFKA_TEST_CONF": str(settings),
@@ -140,21 +178,30 @@ class Suite:
         }
         return {name: value for name, value in variables.items() if value}
 
+    def obstacle(self, name: str) -> str | None:
+        """Returns why this test cannot pass with these options."""
+        if self.as_app and NEEDS_ADMIN.search(name):
+            return "It needs rights to the cluster, which an application lacks."
+        if not self.tools and NEEDS_TOOLS.search(name):
+            return "It needs Kafka's tools."
+        return None
+
     def run(self, run, shared):
         """Returns {name in the table: outcome}. `shared` has a cluster for each scenario."""
         command = ["./test-runner", "-L", "-S", "-s", run.scenario, *(["-Q"] if self.quick else [])]
         path = self.logs / f"{run}.log"
         with contextlib.ExitStack() as stack:
-            cluster = shared[run.scenario]
+            cluster, login = shared[run.scenario]
             if ALONE.search(str(run)) or LOGS_IN.search(str(run)):
-                cluster = stack.enter_context(brokers(run.scenario))
-            if LOGS_IN.search(str(run)):
+                cluster, login = stack.enter_context(brokers(run.scenario, self.as_app))
+            if LOGS_IN.search(str(run)) and not login:
                 close(cluster)
+                login = LOGIN
             with path.open("w") as log, contextlib.suppress(subprocess.TimeoutExpired):
                 subprocess.run(
                     command,
                     cwd=self.folder,
-                    env=self.environment(run, cluster),
+                    env=self.environment(run, cluster, login),
                     stdin=subprocess.DEVNULL,
                     stdout=log,
                     stderr=log,
@@ -169,7 +216,7 @@ def results(suite, runs, jobs):
     """Yields the name and the outcome of each test when its process has ended."""
     with contextlib.ExitStack() as stack:
         scenarios = {run.scenario for run in runs}
-        shared = {name: stack.enter_context(brokers(name)) for name in scenarios}
+        shared = {name: stack.enter_context(brokers(name, suite.as_app)) for name in scenarios}
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(jobs))
         stack.callback(pool.shutdown, cancel_futures=True)
         futures = [pool.submit(suite.run, run, shared) for run in runs]
@@ -179,11 +226,14 @@ def results(suite, runs, jobs):
 
 def options(arguments):
     found = {"librdkafka": "", "protocol": "classic", "mode": "full", "jobs": "8", "unit": []}
+    found["against"] = "open"
     for name, _, value in (argument.partition("=") for argument in arguments):
         if name not in found:
             sys.exit(__doc__)
         found[name] = [*found[name], value] if name == "unit" else value
     if found["protocol"] not in ("classic", "consumer") or found["mode"] not in ("full", "quick"):
+        sys.exit(__doc__)
+    if found["against"] not in ("open", "app"):
         sys.exit(__doc__)
     if not pathlib.Path(found["librdkafka"], "tests/test-runner").exists():
         sys.exit(f"there is no {found['librdkafka']}/tests/test-runner\n\n{__doc__}")
@@ -200,20 +250,21 @@ def main():
         _sandbox.enter()
     except _sandbox.Unavailable as error:
         sys.exit(f"the tests need a network namespace: {error}")
-    suite = Suite(found["librdkafka"], found["protocol"], found["mode"] == "quick")
+    as_app = found["against"] == "app"
+    suite = Suite(found["librdkafka"], found["protocol"], found["mode"] == "quick", as_app)
     scenarios = scenarios_in((suite.folder / "test.c").read_text())
     runs = plan(table, scenarios, found["unit"] or table.units)
     counts, unexplained = collections.Counter(), []
     for name, (state, why) in results(suite, runs, int(found["jobs"])):
         counts[state] += 1
-        if name in table.failures and state == FAILED:
-            why = f"expected to fail: {table.failures[name]}"
+        if state == FAILED and (reason := suite.obstacle(name) or table.failures.get(name)):
+            why = f"expected to fail: {reason}"
         elif state == FAILED:
             unexplained.append(name)
         print(f"{state} {name}{why and ': '}{why}", flush=True)
     row, total = f"librdkafka, {suite.protocol} protocol", counts[PASSED] + counts[FAILED]
     print(f"{row}: {counts[PASSED]} of {total} passed, and {counts[SKIPPED]} skipped themselves")
-    if not found["unit"] and not suite.quick and os.environ.get("KAFKA_HOME"):
+    if not found["unit"] and not suite.quick and suite.tools:
         record(ROOT / "docs/compatibility.md", row, counts[PASSED], total)
     if unexplained:
         sys.exit(f"{TABLE.name} does not explain: {', '.join(unexplained)}; logs: {suite.logs}")
