@@ -95,6 +95,16 @@ bool Evaluator::passes_queue(const Incoming& request) {
 
 void Evaluator::submit(Incoming&& run) {
     run.arrived = group_.now();
+    // Probes and the measurements of quotas come all the time, and are no neighbours.
+    const auto note = [&](const kv::Command& one) {
+        const bool is_probe =
+            one.op == kv::Op::Exists && one.keys.size() == 1 && one.keys[0].empty();
+        if (!is_probe && one.op != kv::Op::Count)
+            shares_.note_sender(application_of(one), run.arrived);
+    };
+    note(*run.command);
+    for (const Forwarded& later : run.rest)
+        note(later.command);
     const auto is_urgent = [](const kv::Command& command) {
         return command.op == kv::Op::Backup || kv::kills_script(command);
     };

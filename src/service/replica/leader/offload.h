@@ -150,10 +150,12 @@ private:
 // 1. With n applications that run such commands, each gets 1/(n + 1) of the time. So one share is
 //    always left for all cheap commands.
 // 2. An application may be kTimeCredit ahead of its share. Beyond that, all its commands wait.
+// 3. An application that has been the only sender for kAloneAfter gets all the time.
 // Threading: one shard.
 
 // Cheaper commands are bounded by their number (edge/shared/shares.h).
 inline constexpr Duration kCostlyFrom = microseconds(250);
+inline constexpr Duration kAloneAfter = seconds(10);
 
 // Returns the block of databases of the application that has sent the command, or 0.
 inline uint16_t application_of(const kv::Command& command) {
@@ -165,21 +167,28 @@ inline uint16_t application_of(const kv::Command& command) {
 
 class TimeShares {
 public:
+    void note_sender(uint16_t application, Instant now) {
+        if (std::exchange(sender_, application) != application) shared_until_ = now + kAloneAfter;
+    }
     // Does nothing for the application 0, or for a cheap command.
     void charge(uint16_t application, Instant began, Duration cost) {
         if (application == 0 || cost < kCostlyFrom) return;
         std::erase_if(repaid_at_, [began](const auto& one) { return one.second <= began; });
         Instant& repaid_at = repaid_at_.try_emplace(application, began).first->second;
+        if (began >= shared_until_) repaid_at = std::min(repaid_at, began + kTimeCredit);
         // The cap keeps one very long command from stopping its application for as long again.
         repaid_at += cost + std::min(cost, 3 * kTimeCredit) * std::ssize(repaid_at_);
     }
     bool must_wait(uint16_t application, Instant now) const {
         const auto found = repaid_at_.find(application);
-        return found != repaid_at_.end() && found->second > now + kTimeCredit;
+        return now < shared_until_ && found != repaid_at_.end() &&
+               found->second > now + kTimeCredit;
     }
 
 private:
     std::map<uint16_t, Instant> repaid_at_;  // when each application is within its share again
+    uint16_t sender_ = 0;                    // of the last command
+    Instant shared_until_;
 };
 
 // A failed CHECK or another exception ends the command, and not the node: evaluation has no side
