@@ -403,5 +403,5 @@ def test_etcd_and_mqtt_obey_the_quota(node):
 def test_only_an_administrator_lets_the_node_restore(node, shop):
     add_user(node, "olga", "--role", "writer", "--rules", "+asterias.operate")
     for method, op in ("POST", "restore&to=latest"), ("POST", "load"), ("GET", "restore-status"):
-        http_as(node, "olga").ask(method, f"/v1/app?name=shop&op={op}").refused(409, "administ")
+        http_as(node, "olga").ask(method, f"/v1/app?name=shop&op={op}").refused(409, "NOPERM")
     post(node, "op=load&name=shop").refused(409, "is running")

@@ -218,7 +218,7 @@ export function appsPage() {
       may("edit_users") && button("Create application", create, { kind: "primary" }),
     ),
     trouble(error),
-    may("edit_users") && restoreCard(),
+    all?.length > 0 && may("edit_users") && restoreCard(),
     all?.length > 0 &&
       card(
         "In use",
