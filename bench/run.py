@@ -50,6 +50,7 @@ import sizes  # noqa: E402
 import sql_port  # noqa: E402
 import swarm  # noqa: E402
 import topics  # noqa: E402
+import znodes  # noqa: E402
 from measuring import Bench  # noqa: E402
 from processes import cpu_seconds, end_orderly, pss_mib  # noqa: E402
 from systems import Etcd, Floor, Redis  # noqa: E402
@@ -308,6 +309,9 @@ class Groups(Bench):
     def group_coordination(self):
         coordination.coordination(self)
 
+    def group_zookeeper(self):
+        znodes.znodes(self)
+
     def group_mqtt(self):
         mqtt.mqtt(self)
 
@@ -376,6 +380,7 @@ GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
     " tls connections http sizes cold habits types large changes coordination dns sql queues topics"
     " records mqtt objects proxy flows modes programs agents sharing redis-benchmark instructions"
+    " zookeeper"
 ).split()
 ON_REQUEST = ["run-tests", "builds"]
 WITHOUT_GENERATOR = {"records", "objects", "instructions"}

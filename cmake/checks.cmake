@@ -60,7 +60,7 @@ foreach(scenario basic clocks crash disk partition reads shards3 votes wire hunt
         loss cut crash_loop oneway_long bridge_long expiry expiry_clocks
         failover idle jitter overload sharding sharding_all_keys transactions
         transactions_swarm scripts_across lost_decision names locks disaster_locks etcd broker
-        broker_returns broker_groups devices
+        broker_returns broker_groups devices zookeeper
         flows programs topics topics_growth capture files files_growth topics_values files_values
         ap ap_nodes ap_expiry ap_restarts
         bounded_reads sync async)

@@ -49,6 +49,8 @@ constexpr Planted kPlanted[] = {
     {"recovery_keeps_era", "disaster_locks"},
     {"etcd_watch_joins_late", "etcd"},
     {"etcd_unknown_as_refused", "etcd"},
+    {"zookeeper_response_overtakes_event", "zookeeper"},
+    {"zookeeper_old_connection_writes", "zookeeper"},
     {"moment_not_confirmed", "stream_deposed"},
     {"moment_resumes_early", "stream_pauses"},
     {"replay_ignores_decision", "stream_transactions"},
@@ -242,8 +244,9 @@ std::string caught_by(std::string_view failure) {
     if (failure.find("CHECK") != std::string_view::npos) return "a CHECK of the node";
     const std::string_view check = failure.substr(0, failure.find(':'));
     if (check == "linearizable" || check == "order" || check == "atomic" ||
-        check == "serializable" || check == "bank" || check == "etcd" || check == "broker" ||
-        check == "topics" || check == "trial" || check == "moments" || check == "stream")
+        check == "serializable" || check == "bank" || check == "etcd" || check == "zookeeper" ||
+        check == "broker" || check == "topics" || check == "trial" || check == "moments" ||
+        check == "stream")
         return "checker " + std::string(check);
     if (check == "replicas") return "look at replicas";
     if (check == "liveness") return "liveness";

@@ -12,6 +12,7 @@
 #include "load/lock_session.h"
 #include "load/log_sessions.h"
 #include "load/pattern_session.h"
+#include "load/zookeeper_session.h"
 #include "tool/load/generator.h"
 #include "wire/json/writer.h"
 
@@ -21,7 +22,7 @@ using namespace asterias::load;
 
 constexpr const char* kHelp =
     "usage: asterias-load --endpoints A.B.C.D:PORT[,...] [options]\n"
-    "  --protocol resp|etcd|amqp|kafka|nats (resp)\n"
+    "  --protocol resp|etcd|amqp|kafka|nats|zookeeper (resp)\n"
     "  --mode MODE (set)      what one operation is:\n"
     "      set, get, incr         of keys drawn from a range; get wants filled keys\n"
     "      fill, fill-counters    SET or INCR of each key of the range once, again if it failed\n"
@@ -86,7 +87,7 @@ double number(const std::string& text) {
 }
 
 struct Asked : Options {
-    bool etcd = false, amqp = false, kafka = false, nats = false;
+    bool etcd = false, amqp = false, kafka = false, nats = false, zookeeper = false;
     uint32_t batch = 1, queues = 0;
     bool has_keys = false;
     bool secure = false;
@@ -130,7 +131,8 @@ void set_option(Asked& o, const std::string& name, const std::string& value) {
         o.amqp = value == "amqp";
         o.kafka = value == "kafka";
         o.nats = value == "nats";
-        if (value != "resp" && !o.etcd && !o.amqp && !o.kafka && !o.nats)
+        o.zookeeper = value == "zookeeper";
+        if (value != "resp" && !o.etcd && !o.amqp && !o.kafka && !o.nats && !o.zookeeper)
             usage("unknown protocol " + value);
     } else if (name == "--queues") {
         o.queues = static_cast<uint32_t>(number(value));
@@ -202,7 +204,15 @@ MakeSession log_sessions_of(const Asked& o) {
     };
 }
 
+MakeSession zookeeper_sessions_of(const Asked& o) {
+    const bool fills = o.mode == Mode::Fill;
+    if (o.commands || (!fills && o.mode != Mode::Set && o.mode != Mode::Get))
+        usage("zookeeper has the modes fill, set and get only, and the last two need filled keys");
+    return [fills](const std::string&) { return make_zookeeper_session(fills); };
+}
+
 MakeSession sessions_of(const Asked& o) {
+    if (o.zookeeper) return zookeeper_sessions_of(o);
     if (o.kafka || o.nats) return log_sessions_of(o);
     if (o.amqp) return amqp_sessions_of(o);
     if (o.mode != Mode::Fill && amqp_role_of(o.mode_name)) usage("this mode needs --protocol amqp");

@@ -62,6 +62,7 @@ void visit_params(WorldSpec& w, Visitor& v) {
     v.count("holders", w.holders, 0, 64);
     v.count("services", w.services, 0, 64);
     v.count("etcd", w.etcd, 0, 64);
+    v.count("keepers", w.keepers, 0, 64);
     v.count("brokers", w.brokers, 0, 64);
     v.count("flows", w.flows, 0, 64);
     v.count("programs", w.programs, 0, 4);

@@ -66,6 +66,7 @@ struct WorldSpec {
     Counts holders{0, 0};   // of locks (sim/world/talkers/holder.h); per seed
     Counts services{0, 0};  // sim/world/talkers/registrar.h; per seed
     Counts etcd{0, 0};      // writers, and as many watchers (sim/world/etcd); per seed
+    Counts keepers{0, 0};   // clients of ZooKeeper (sim/world/talkers/keeper.h); per seed
     Counts brokers{0, 0};   // clients of queues, of each kind (sim/world/broker); per seed
     Counts devices{0, 0};   // clients of MQTT (sim/world/devices); per seed
     Counts flows{0, 0};     // merchants, who run sagas (sim/world/flows); per seed

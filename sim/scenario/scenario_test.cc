@@ -59,21 +59,22 @@ TEST(Scenario, PrintsEveryParameterWithItsUnit) {
                                          "require crashes>=2\n"
                                          "require operations>=10\n");
     ASSERT_TRUE(scenario) << scenario.error().describe();
-    EXPECT_EQ(print(*scenario),
-              "world nodes=3..5 shards=1 duration=1m liveness=30s core=all "
-              "keyspaces=0 roster=fixed consumers=0 partitions=1 deliveries=0 holders=0 "
-              "services=0 etcd=0 brokers=0 flows=0 programs=0 topics=0 devices=0 trial=none "
-              "stream=none\n"
-              "workload kv clients=8 keys=40 pipeline=1 rate=20..30 value_bytes=16 reads=0.5 "
-              "request=0 reconnect=0.01 timeout=5s expire=0 ttl=5ms..3s doors=1..64\n"
-              "fault partition mode=bridge every=1500ms..2m for=1s..8s\n"
-              "fault clock offset=-500ms..500ms drift=-7..7 every=0s jump=-1s..1s strobe=0 fast=0 "
-              "zero=0\n"
-              "swarm off=0.25 extreme=0.15 always=none\n"
-              "check order atomic\n"
-              "expect rate share=0.5\n"
-              "expect leaders per_minute=1\n"
-              "require crashes>=2 operations>=10\n");
+    EXPECT_EQ(
+        print(*scenario),
+        "world nodes=3..5 shards=1 duration=1m liveness=30s core=all "
+        "keyspaces=0 roster=fixed consumers=0 partitions=1 deliveries=0 holders=0 "
+        "services=0 etcd=0 keepers=0 brokers=0 flows=0 programs=0 topics=0 devices=0 trial=none "
+        "stream=none\n"
+        "workload kv clients=8 keys=40 pipeline=1 rate=20..30 value_bytes=16 reads=0.5 "
+        "request=0 reconnect=0.01 timeout=5s expire=0 ttl=5ms..3s doors=1..64\n"
+        "fault partition mode=bridge every=1500ms..2m for=1s..8s\n"
+        "fault clock offset=-500ms..500ms drift=-7..7 every=0s jump=-1s..1s strobe=0 fast=0 "
+        "zero=0\n"
+        "swarm off=0.25 extreme=0.15 always=none\n"
+        "check order atomic\n"
+        "expect rate share=0.5\n"
+        "expect leaders per_minute=1\n"
+        "require crashes>=2 operations>=10\n");
 }
 
 TEST(Scenario, EveryErrorNamesFileLineAndWord) {
@@ -85,7 +86,7 @@ TEST(Scenario, EveryErrorNamesFileLineAndWord) {
         {"\nworld node=3\n",
          "f.txt:2: unknown parameter 'node' of world; known: nodes, shards, duration, liveness, "
          "core, keyspaces, roster, consumers, partitions, deliveries, holders, services, etcd, "
-         "brokers, flows, programs, topics, devices, trial, stream"},
+         "keepers, brokers, flows, programs, topics, devices, trial, stream"},
         {"world nodes=0\n", "f.txt:1: nodes=0 of world is not a number or range within 1..64"},
         {"world nodes=5..3\n",
          "f.txt:1: nodes=5..3 of world is not a number or range within 1..64"},

@@ -89,6 +89,7 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story, Wo
     sizes_.has_etcd_port = profile_.world.etcd.low > 0;
     sizes_.has_amqp_port = profile_.world.brokers.low > 0;
     sizes_.has_mqtt_port = profile_.world.devices.low > 0;
+    sizes_.has_zookeeper_port = profile_.world.keepers.low > 0;
     if (profile_.world.programs.low > 0) sizes_.programs = std::make_shared<StartBook>();
     sizes_.has_kafka_port = profile_.world.topics.low > 0;
     sizes_.repairs = (rot && rot->mode == "record") ||

@@ -5,4 +5,5 @@ module(COLD
             proto/http proto/resp runtime/sim engine/mem service/rpc service/replica
             service/node/identity service/node/shard service/cluster service/node edge/shared
             core/restore core/site core/stream facet/all service/backup service/restore
-            service/site wire/admin edge/http edge/site edge/all edge/file sim/check sim/scenario)
+            service/site wire/admin edge/http edge/site edge/all edge/file sim/check sim/scenario
+            proto/zookeeper)

@@ -58,7 +58,7 @@ struct Sizes {
     bool serves_names = false;  // the nodes have a DNS port
     bool repairs = false;       // and the scrub runs all the time
     bool has_etcd_port = false, has_amqp_port = false, has_kafka_port = false;
-    bool has_mqtt_port = false;
+    bool has_mqtt_port = false, has_zookeeper_port = false;
     std::shared_ptr<StartBook> programs;  // null: the nodes run none
     Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
     // These settings are for the stream of changes (sim/world/stream).
@@ -113,6 +113,9 @@ struct Machine {
     port::Address etcd_door() const { return {door.host, static_cast<uint16_t>(door.port + 1000)}; }
     port::Address amqp_door() const { return {door.host, static_cast<uint16_t>(door.port + 2000)}; }
     port::Address mqtt_door() const { return {door.host, static_cast<uint16_t>(door.port + 2500)}; }
+    port::Address zookeeper_door() const {
+        return {door.host, static_cast<uint16_t>(door.port + 1500)};
+    }
     port::Address kafka_door() const {
         return {door.host, static_cast<uint16_t>(door.port + 3000)};
     }

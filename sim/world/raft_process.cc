@@ -192,6 +192,8 @@ void RaftProcess::open_door(size_t i) {
         if (name == "amqp" && birth_.sizes.has_amqp_port) return birth_.machine.amqp_door();
         if (name == "mqtt" && birth_.sizes.has_mqtt_port) return birth_.machine.mqtt_door();
         if (name == "kafka" && birth_.sizes.has_kafka_port) return birth_.machine.kafka_door();
+        if (name == "zookeeper" && birth_.sizes.has_zookeeper_port)
+            return birth_.machine.zookeeper_door();
         return name == "resp" ? redis : port::Address{redis.host, 0};
     };
     edge::DoorHost host{address};

@@ -21,6 +21,7 @@
 #include "sim/world/stream/site_trial.h"
 #include "sim/world/talkers/consumer.h"
 #include "sim/world/talkers/holder.h"
+#include "sim/world/talkers/keeper.h"
 #include "sim/world/talkers/registrar.h"
 #include "sim/world/topics/clients.h"
 #include "sim/world/topics/copier.h"
@@ -128,6 +129,7 @@ private:
         if (profile_.world.brokers.low > 0)
             brokers_.start(cluster_, profile_.world.brokers.low, profile_.shards());
         start_devices();
+        start_keepers();
         cluster_.say("faults begin");
         begin_ = cluster_.now();
         cluster_.begin_faults(schedule);
@@ -179,7 +181,7 @@ private:
         if (!finish_holders(bound) || !finish_etcd_clients(bound) || !finish_brokers(bound) ||
             !finish_services(merchants_, bound) || !finish_services(subscribers_, bound) ||
             !finish_services(submitters_, bound) || !finish_services(copiers_, bound) ||
-            !finish_topics(bound) || !finish_devices(bound))
+            !finish_topics(bound) || !finish_devices(bound) || !finish_keepers(bound))
             return false;
         for (const auto& registrar : registrars_) {
             if (!within(bound, [&] { return (missing = registrar.lock()->missing()).empty(); }))
@@ -248,6 +250,22 @@ private:
         if (!is_empty) return failed(brokers_.missing());
         brokers_.rest();
         return true;
+    }
+
+    void start_keepers() {
+        const auto doors = cluster_.addresses(&Machine::zookeeper_door);
+        for (uint64_t i = 0; i < profile_.world.keepers.low; ++i)
+            cluster_.add_client<Keeper>("keeper" + std::to_string(i), doors, zoo_);
+    }
+
+    bool finish_keepers(Duration bound) {
+        if (zoo_.keepers == 0) return true;
+        const bool are_served = within(bound, [&] { return zoo_.finished == zoo_.keepers; });
+        if (!zoo_.breach.empty()) add_finding("zookeeper", zoo_.breach);
+        count("zookeeper.events", zoo_.events);
+        count("zookeeper.moves", zoo_.moves);
+        count("zookeeper.holds", zoo_.holds);
+        return are_served || failed("a client of ZooKeeper cannot read");
     }
 
     void start_devices() {
@@ -590,6 +608,7 @@ private:
     BrokerClients brokers_{seen_};
     TopicClients topics_{seen_};
     Fleet fleet_{seen_};
+    Zoo zoo_{seen_};
     std::vector<std::weak_ptr<Device>> devices_;
     Duration begin_{0};  // of the safety phase
     RunResult result_;

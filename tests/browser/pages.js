@@ -37,6 +37,7 @@ const PAGES = {
   Services: "No service is registered",
   Agents: "No agent is registered",
   etcd: "No client has used the etcd port",
+  ZooKeeper: "No client has used the ZooKeeper port",
   Backups: "No backups are scheduled",
   Applications: "There is no application",
   Users: "Clients need no password",

@@ -23,6 +23,7 @@ for (const name of [
   "files",
   "jobs",
   "etcd",
+  "zookeeper",
   "modes",
 ])
   await import(`./${name}.js`);

@@ -22,6 +22,7 @@ MORE |= {"profile save": "--profile made", "user add": "--role reader --no-passw
 MORE |= {"keyspace set": "--evict", "user set": "--login", "backup schedule": "--off"}
 MORE |= {"site follow": "--discard --yes", "apply": "--export"}
 MORE |= {"mqtt bridge add": f"{HOST}:1 --topics none"}
+MORE |= {"zookeeper show": "/none"}
 # These work without a node, or read local files before they ask one.
 LOCAL_FIRST = {"agent", "share", "restore", "import", "route apply", "mapreduce", "user import"}
 LOCAL_FIRST |= {"certificate add"}

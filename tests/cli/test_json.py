@@ -99,6 +99,7 @@ CALLS = [
     (CHECK_FAILED, "flow signal nap 2 go"),
     (REFUSED, "flow cancel nap 1", "flow retry nap 1", "flow skip nap 1"),
     (DONE, "flow delete nap 1", "etcd status", "upgrade finalize", "recover", "recover --dry-run"),
+    (DONE, "zookeeper status", "zookeeper show", "zookeeper sessions"),
     (DONE, "site", "site status", "site invite", "site cancel", "site remove"),
     (REFUSED, "site promote", "site follow --discard", "site set --address 127.0.0.1:1"),
     (DONE, "verify cancel", "verify start", "keyspace drop cart"),

@@ -50,7 +50,7 @@ def test_the_dashboard_is_what_its_script_writes():
 
 @pytest.fixture(scope="module")
 def secured(start_shared):
-    doors = dict.fromkeys(("etcd", "dns", "amqp", "mqtt", "kafka", "s3", "sql"), True)
+    doors = dict.fromkeys(("etcd", "dns", "amqp", "mqtt", "kafka", "s3", "sql", "zookeeper"), True)
     cluster = start_shared(SecureCluster(nodes=1, **doors))
     cluster.wait_well()
     operator = cluster.operator

@@ -56,7 +56,7 @@ PORTS = (*range(2379, 2382), *range(6379, 6384), *range(8079, 8085), *range(7400
 PORTS += (7500, 7501, 7502, 15672, 15673, 15674)
 PORTS += (5672, 5673, 5674, 8000, 8001, 8002, 8600, 8601, 8602, 9092, 9093, 9094)
 PORTS += (1883, 1884, 1885, 1886, 9000, 9001, 9002)
-PORTS += (8500, 8501, 8502)
+PORTS += (8500, 8501, 8502, 2181, 2182, 2183)
 PORTS += (5432, 5433, 5434, 5442, 5443, 5444)
 SESSIONS = (
     ("README.md", "docs/guide/quickstart.md"),
@@ -92,7 +92,7 @@ case "$1" in
     backup)
         [[ " schedule now status " != *" $2 "* ]] || names --node "$@" ||
             flags=(--node 127.0.0.1:%(http)s) ;;
-    mqtt | certificate) flags=(--node 127.0.0.1:%(resp)s) ;;
+    mqtt | zookeeper | certificate) flags=(--node 127.0.0.1:%(resp)s) ;;
     lock | elect | service)
         set -- "$1" "$2" --node 127.0.0.1:%(resp)s "${@:3}" ;;  # before --
     queue | topic | file | mapreduce | route | call | flow) flags=(--node 127.0.0.1:%(resp)s) ;;

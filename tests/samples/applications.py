@@ -9,7 +9,7 @@ from typing import Any
 from _cli import asterias, finished
 from _cluster import Cluster, Node
 
-from samples.coordination import Etcd, Locks
+from samples.coordination import Etcd, Locks, Znodes
 from samples.devices import Devices
 from samples.files import Files
 from samples.keys import Keys, MergedKeys
@@ -22,8 +22,8 @@ from samples.topics import Groups, Topics
 from samples.work import Flows, Programs
 
 SAMPLES: list[type[Sample]] = [Keys, MergedKeys, Locks, Etcd, Names, Routes, Queues, Amqp, Devices]
-SAMPLES += [Topics, Groups, Files, Flows, Programs, Catalogue]
-DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", "consul")
+SAMPLES += [Topics, Groups, Files, Flows, Programs, Catalogue, Znodes]
+DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", "consul", "zookeeper")
 
 
 class Applications:

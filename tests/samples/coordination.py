@@ -1,9 +1,10 @@
-"""Locks, and the keys and leases of etcd."""
+"""Locks, the keys and leases of etcd, and the znodes and sessions of ZooKeeper."""
 from typing import Any
 
 import etcd3
 from _cluster import Cluster, Node
 from _tap import PATIENCE, poll
+from kazoo.client import KazooClient
 
 from samples.sample import ITEMS, RedisSample, Sample, patiently
 
@@ -86,3 +87,44 @@ class Etcd(Sample):
     def expect_aborted(self) -> None:
         assert self.refresh() == 0
         poll(lambda: patiently(lambda: self.client.get("held"))[0] is None, PATIENCE, "no key")
+
+
+class Znodes(Sample):
+    keyspaces = ("@zookeeper",)
+
+    def __init__(self, cluster: Cluster, node: Node) -> None:
+        super().__init__(cluster, node)
+        self.client = self.connect(40)
+
+    def connect(self, seconds: int) -> Any:
+        options: dict[str, Any] = {"connection_retry": {"max_tries": -1, "max_delay": 0.2}}
+        if secrets := self.secrets:
+            options |= {"use_ssl": True, "ca": str(secrets.ca)}
+            options["auth_data"] = [("digest", f"{secrets.user}:{secrets.password}")]
+        client = KazooClient("%s:%d" % self.node.zookeeper, seconds, **options)
+        self.closing.callback(client.close)
+        self.closing.callback(client.stop)
+        client.start_async()
+        return client
+
+    def write(self, item: str) -> None:
+        self.client.ensure_path_async(f"/items/{item}").get(timeout=PATIENCE)
+
+    def read(self) -> set[str]:
+        return {one for one in ITEMS if self.stat(f"/items/{one}")}
+
+    def stat(self, path: str) -> Any:
+        return self.client.exists_async(path).get(timeout=PATIENCE)
+
+    def numbers(self) -> dict[str, int]:
+        return {"zxid": self.client.set_async("/", b"").get(timeout=PATIENCE).mzxid}
+
+    def hold(self, seconds: int) -> None:
+        self.holder = self.connect(seconds)
+        self.held = patiently(lambda: self.holder.create("/held", ephemeral=True, sequence=True))
+
+    def renew(self) -> None:
+        assert patiently(lambda: self.holder.exists(self.held))
+
+    def expect_aborted(self) -> None:
+        poll(lambda: not patiently(lambda: self.stat(self.held)), PATIENCE, "no znode")

@@ -57,7 +57,7 @@ using edge_application::AdminRunner, edge_application::Owner, edge_application::
 port::Task<Result<Words>> things_of(AdminRunner& admin_runner, Owner owner, Owner before) {
     constexpr const char* kNouns[] = {"the bucket ",           "the virtual host ", "the topics ",
                                       "retained messages of ", "the etcd keys ",    "the locks ",
-                                      "the services "};
+                                      "the services ",         "the znode "};
     Words things;
     const users::Application& own = owner.application;
     const bool is_new = before.name.empty();
@@ -461,6 +461,10 @@ json::Object variables_of(const std::string& name, const Secrets& secrets,
             .add("S3_BUCKET", name);
     else
         closed.add("s3-port");
+    if (const uint16_t number = settings.zookeeper.address.port)
+        all.add("ZOOKEEPER_HOSTS", at(number))
+            .add("ZOOKEEPER_PATH", "/" + name)
+            .add("ZOOKEEPER_DIGEST", name + ":" + secrets.password);
     return json::Object().add("variables", all).add("closed_ports", closed);
 }
 

@@ -288,6 +288,9 @@ const Row kRows[] = {
     {"etcd port", "etcd-txn-operations-max", Kind::Number, 1, 16384, "", kStart, "Maximum number of operations in a transaction, like etcd's --max-txn-ops", AT(etcd.operations_max)},
     {"etcd port", "etcd-history", Kind::Time, 0, 87600 * kHour, "", kStart, "Age at which revisions are compacted, like etcd's periodic auto-compaction, or 0 for never", AT(etcd.history)},
     {"etcd port", "etcd-history-revisions", Kind::Number, 0, kMost, "", kStart, "Number of revisions that a compaction every 5 minutes keeps, like etcd's auto-compaction by revision, or 0 for no such compaction", AT(etcd.history_revisions)},
+    {"ZooKeeper port", "zookeeper-request-bytes-max", Kind::Bytes, 256 * kKiB, 16 * kMiB, "", kStart, "Maximum size of a request, like ZooKeeper's jute.maxbuffer", AT(zookeeper.request_bytes_max)},
+    {"ZooKeeper port", "zookeeper-session-timeout-min", Kind::Time, 500, 24 * kHour, "", kStart, "Shortest timeout that a session gets, like ZooKeeper's minSessionTimeout", AT(zookeeper.timeout_min)},
+    {"ZooKeeper port", "zookeeper-session-timeout-max", Kind::Time, 500, 24 * kHour, "", kStart, "Longest timeout that a session gets, like ZooKeeper's maxSessionTimeout; it wins if the two conflict", AT(zookeeper.timeout_max)},
 
     {"Kafka port", "kafka-advertise", Kind::Text, 0, 0, "", kStart, "HOST or HOST:PORT at which Kafka clients reach this node; by default, advertise or host with kafka-port; for clients in two networks, use public-host instead", AT(kafka.advertise), checked_broker_address},
     {"Kafka port", "kafka-create-topics", Kind::Choice, 0, 0, "yes|no", kStart, "Whether a topic is created when a Kafka client first asks for it", AT(kafka.create_topics)},

@@ -7,6 +7,7 @@
 #include "tool/kafka/import.h"
 #include "tool/rabbitmq/import.h"
 #include "tool/transfer/transfer.h"
+#include "tool/zookeeper/import.h"
 
 namespace asterias::app {
 namespace {
@@ -29,13 +30,13 @@ void add_source_options(cli::Command& command, SourceOptions& source) {
     };
     AccessOptions& access = source.access;
     add("--follow", source.follows,
-        "Make the cluster an exact copy of the Redis server, of etcd or of Kafka's topics, and "
-        "apply their writes until Ctrl-C or SIGTERM; for RabbitMQ, keep moving the messages that "
-        "arrive. A restarted import resumes");
+        "Make the cluster an exact copy of the Redis server, of etcd, of ZooKeeper or of Kafka's "
+        "topics, and apply their writes until Ctrl-C or SIGTERM; for RabbitMQ, keep moving the "
+        "messages that arrive. A restarted import resumes");
     add("--compare", source.compares,
         "Copy nothing. For Kafka, compare the records, settings and committed offsets of both "
-        "sides, and for Redis and etcd, the keys. For RabbitMQ, compare the definitions, and list "
-        "the queues that are not empty");
+        "sides, and for Redis, etcd and ZooKeeper, the keys. For RabbitMQ, compare the "
+        "definitions, and list the queues that are not empty");
     add("--source-password-file", access.password_file,
         "File whose first line is the password of the source; by default, "
         "ASTERIAS_SOURCE_PASSWORD is used");
@@ -97,12 +98,15 @@ int import_any(const TransferOptions& options, const SourceOptions& source, Kafk
         return caller.fail(kUsage, "the options for RabbitMQ need amqp://HOST as the source");
     if (is_consul_url(file) && rabbit.vhosts.empty())
         return run_import_from_consul(options, source.access, source.follows, rabbit.compares);
+    if (is_zookeeper_url(file) && rabbit.vhosts.empty())
+        return run_import_from_zookeeper(options, source.access, source.follows, rabbit.compares);
     kafka.compares = rabbit.compares;
     if (source.compares && !is_kafka_url(file)) {
         if (!is_etcd_url(file) && !is_redis_url(file))
-            return caller.fail(kUsage,
-                               "comparisons need kafka://, redis://, amqp://, etcd:// or consul:// "
-                               "as the source");
+            return caller.fail(
+                kUsage,
+                "comparisons need kafka://, redis://, amqp://, etcd://, zookeeper:// "
+                "or consul:// as the source");
         if (source.follows || options.replace)
             return caller.fail(kUsage,
                                "--compare copies nothing, so it takes no --follow or --replace");
@@ -136,9 +140,9 @@ void declare_import(cli::Command& command) {
     auto& transfer = add_transfer_options(
         command,
         "RDB file, RabbitMQ's definitions.json, or a running server: redis://[USER@]HOST[:PORT], "
-        "etcd://[USER@]HOST[:PORT], consul://HOST[:PORT], "
+        "etcd://[USER@]HOST[:PORT], zookeeper://[USER@]HOST[:PORT][/PATH], consul://HOST[:PORT], "
         "kafka://[USER@]HOST[:PORT][,HOST[:PORT]] or amqp://[USER@]HOST[:PORT][/VHOST]; rediss://, "
-        "etcds://, consuls://, kafkas:// and amqps:// use TLS");
+        "etcds://, zookeepers://, consuls://, kafkas:// and amqps:// use TLS");
     auto& source = command.state<SourceOptions>();
     auto& kafka = command.state<KafkaOptions>();
     auto& rabbit = command.state<RabbitOptions>();
@@ -161,6 +165,7 @@ void declare_import(cli::Command& command) {
         "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379\n"
         "Example: asterias import redis://10.0.0.9:6379 --follow\n"
         "Example: asterias import etcd://10.0.0.9:2379 --follow\n"
+        "Example: asterias import zookeeper://10.0.0.9:2181 --follow\n"
         "Example: asterias import kafka://10.0.0.9:9092 --follow\n"
         "Example: asterias import amqp://mover@10.0.0.9 --follow\n"
         "Example: asterias import consul://10.0.0.9:8500 --follow\n"

@@ -17,6 +17,7 @@
 #include "edge/s3/door.h"
 #include "edge/s3/links.h"
 #include "edge/s3/rules_route.h"
+#include "proto/s3/payload.h"
 #include "runtime/epoll/system.h"
 #include "runtime/sandbox/launcher.h"
 #include "service/cluster/health/limits.h"
@@ -493,6 +494,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
         return plain() != edge_http::Plain::All;
     };
     host.settings.etcd.has_open_metrics = host.settings.http.open != "none";
+    host.settings.zookeeper.md5 = std::bind_front(s3::digest_of, s3::Algorithm::Md5);
     host.settings.etcd.quota_bytes = [&member = parts_.node.member(shard)]() -> uint64_t {
         const auto known = member.known_catalogue();
         const catalogue::Keyspace* own = known->find(kv::row_of(kv::Facet::Etcd).keyspace);

@@ -180,6 +180,8 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
     const bool is_new = kv::bulk_number_of(facet) >= kv::kBulkGroupsLeast ||
                         kv::kind_of(facet) == kv::Facet::QueueGroup;
     if (is_new && catalogue.level < kv::Level::Packs) return not_finalized();
+    if (facet == kv::Facet::ZooKeeper && catalogue.level < kv::Level::Histories)
+        return not_finalized();
     if (wish.copies < 1 || wish.copies > kCopiesMax)
         return fail(Errc::InvalidArgument,
                     "a keyspace has 1 to " + std::to_string(kCopiesMax) + " replicas");

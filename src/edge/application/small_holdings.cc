@@ -6,6 +6,7 @@
 #include "facet/lock/api.h"
 #include "facet/mqtt/calls.h"
 #include "facet/names/api.h"
+#include "facet/zookeeper/calls.h"
 #include "port/co_try.h"
 
 namespace asterias::edge_application {
@@ -73,6 +74,19 @@ Sized walk_mqtt(AdminRunner& admin_runner, users::Claim claim, Walk walk) {
             if (walk == Walk::Erase)
                 CO_TRY(co_await change_mqtt(admin_runner, mqtt::Change::Kind::Forget, one.topic));
         }
+    }
+    co_return size;
+}
+
+Sized walk_znodes(AdminRunner& admin_runner, users::Claim claim, Walk walk) {
+    using zookeeper::Call, zookeeper::SubtreeStep;
+    AdminRunner::Size size;
+    for (SubtreeStep step{.has_more = true}; step.has_more;) {
+        kv::Command call = command_of(walk == Walk::Erase ? Call::Erase : Call::Measure,
+                                      zookeeper::Subtree{claim.name, step.next});
+        const kv::Reply reply = CO_TRY(co_await admin_runner.ask_facet(std::move(call)));
+        step = kv::answer_in<SubtreeStep>(reply).value_or(SubtreeStep());
+        size = {size.keys + step.nodes, size.bytes + step.bytes};
     }
     co_return size;
 }
@@ -150,6 +164,7 @@ port::Task<Result<void>> remove_consumer_group(AdminRunner& admin_runner, std::s
 Sized walk_small(AdminRunner& admin_runner, users::Claim claim, Walk walk) {
     using enum users::Claim::Kind;
     const auto kind = claim.kind;
+    if (kind == ZooKeeper) return walk_znodes(admin_runner, std::move(claim), walk);
     const auto run = kind == Mqtt   ? walk_mqtt
                      : kind == Etcd ? walk_etcd
                      : kind == Lock ? walk_locks

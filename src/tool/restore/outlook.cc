@@ -82,6 +82,7 @@ void Outlook::note(const kv::Item& item) {
         case kv::Facet::None:
         case kv::Facet::Locks:
         case kv::Facet::Etcd:
+        case kv::Facet::ZooKeeper:
         case kv::Facet::Limits:
         case kv::Facet::Topics:
         case kv::Facet::Consumers:
@@ -101,6 +102,8 @@ void Outlook::note_key(const kv::Item& item) {
     if (facet_ == kv::Facet::Etcd && item.database() == kv::kLeaseDatabase &&
         item.user_key().size() == sizeof(int64_t))
         expires("leases with their keys", keyspace_);
+    if (facet_ == kv::Facet::ZooKeeper && item.database() == kv::kLeaseDatabase)
+        expires("sessions and timers of znodes", keyspace_);
     if (kv::row_of(facet_).unit != kv::Facet::Queues || kv::spread_id(*record).empty()) return;
     if (const auto head =
             members::decode<queue::Head>(record->value.suffix(kv::kCollectionHeadBytes)))

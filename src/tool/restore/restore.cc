@@ -12,6 +12,7 @@
 #include "facet/consumer/going_back.h"
 #include "facet/etcd/head.h"
 #include "facet/topic/store.h"
+#include "facet/zookeeper/head.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app {
@@ -120,6 +121,7 @@ private:
     // Adjusts an item for loading, since clients may have seen newer states than the saved one.
     kv::Item as_loaded(const Part& part, kv::Facet facet, const kv::Item& saved) const {
         if (facet == kv::Facet::Etcd) return etcd::restored(saved, age_ms_, now_ms_);
+        if (facet == kv::Facet::ZooKeeper) return zookeeper::restored(saved, now_ms_);
         if (facet == kv::Facet::Consumers) return consumer::restored(saved, age_ms_, now_ms_);
         return kv::is_log(facet) ? topic::restored(saved, now_ms_) : part.renamed(saved);
     }

@@ -13,7 +13,7 @@ STOCK = 5
 
 def test_one_command_starts_and_ends_it(monkeypatch):
     monkeypatch.setenv("ASTERIAS_JOBS_NICE", "0")
-    doors = (*OPTIONAL, "resp", "http", "peer", "sql", "sql-read", "dashboard")
+    doors = (*OPTIONAL, "resp", "http", "peer", "sql", "sql-read", "dashboard", "zookeeper")
     ports = free_ports(len(doors))
     with shop("--nodes=1", "--jobs", *(f"--{door}-port={n}" for door, n in zip(doors, ports))):
         proxies = [(HOST, ports[0])]

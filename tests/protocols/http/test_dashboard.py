@@ -36,8 +36,9 @@ def test_every_page_and_button_works(start_cluster, form):
     configure_users(locked.nodes[0], users, 'read-only-users = "guest"')
     start_cluster(locked)
     flags, (_, http, peer) = port_flags(3)
-    etcd, dashboard = free_ports(4)[::3]
+    etcd, zookeeper, dashboard = free_ports(7)[::3]
     flags += [f"--etcd-port={etcd}", f"--dashboard-port={dashboard}"]
+    flags += [f"--zookeeper-port={zookeeper}"]
     s3, amqp = free_ports(6)[::3]
     flags += [f"--s3-port={s3}", f"--amqp-port={amqp}"]
     steady = os.environ | {"ASTERIAS_BALANCE": "repair"}  # only the cases move leaders
@@ -53,6 +54,7 @@ def test_every_page_and_button_works(start_cluster, form):
             "s3": f"http://127.0.0.1:{s3}/",
             "consume": [sys.executable, "-c", CONSUME, str(amqp)],
             "etcd": f"http://127.0.0.1:{etcd}/v3/",
+            "zookeeper": zookeeper,
         }
         line = ["node", ROOT / "tests/browser/run.js", json.dumps(places)]
         line += shlex.split(f"{form} {os.environ.get('BROWSER_FLAGS', '')}")

@@ -18,6 +18,7 @@ import _etcd
 import _kafka
 import _mqtt
 import _s3
+import _zookeeper
 import pytest
 from _cluster import ROOT, Cluster, Node
 from _flows import Service, definition
@@ -141,6 +142,18 @@ def try_etcd(site: Site) -> None:
     for route, request in requests:
         assert getattr(caught(blog.ask, route, request), "code", 0) == 7, route
     assert "leases" not in blog.ask("lease/leases")
+
+
+def make_znodes(site: Site) -> None:
+    with _zookeeper.connect(site.node.zookeeper, login="root:" + password_of("root")) as root:
+        assert root.create("/shop", b"shop-data") == [b"/shop"]
+        root.create("/shop/leader", mode=1)
+
+
+def try_znodes(site: Site) -> None:
+    with _zookeeper.connect(site.node.zookeeper, login="blog:" + password_of("blog")) as blog:
+        requests = [("get", "/shop", False), ("children", "/", False), ("add_watch", "/", 1)]
+        assert set(blog.pipeline(requests)) == {blog.create("/shop/a")} == {_zookeeper.NO_AUTH}
 
 
 def try_amqp(site: Site) -> None:
@@ -329,6 +342,7 @@ SAMPLES = {
     ),
     "MQTT": Sample("@mqtt", make=make_devices, tries=try_mqtt),
     "etcd": Sample("@etcd", make=make_etcd_keys, tries=try_etcd),
+    "znodes": Sample("@zookeeper", make=make_znodes, tries=try_znodes),
     "services": Sample(
         "@names",
         by_shop="""SERVICE.REGISTER shop/pay pay-1 ADDRESS PORT; SERVICE.CALL shop/pay GET /
@@ -404,6 +418,7 @@ PAGES: dict[str, Sequence[str]] = {
     "/v1/feed": ["prefix=shop", "keyspace=default"],
     "/v1/lock": ["+", "+prefix=shop", "+op=describe&name=shop:leader"],
     "/v1/mqtt": ["+", "+op=retained", "+op=describe&client=shop-device"],
+    "/v1/zookeeper": ["", "op=show", "op=show&path=/shop", "op=sessions"],
     "/v1/file/link": ["path=blog/post"],
     "/v1/file/rules": ["bucket=shop"],
     "/v1/queue/consumers": ["name=shop:jobs"],
@@ -422,6 +437,7 @@ PAGES: dict[str, Sequence[str]] = {
 def site() -> Iterator[Site]:
     doors = dict.fromkeys(("etcd", "amqp", "mqtt", "kafka", "s3", "sql"), True)
     options = [] if lacks_sandbox() else JOBS
+    doors["zookeeper"] = True
     with Cluster(nodes=1, options=options, **doors) as cluster, Service() as service:
         node = cluster.nodes[0]
         service.statuses["/down"] = [500]

@@ -200,6 +200,7 @@ ROUTES = {
     ("GET", "/v1/mqtt"): USERS,
     ("POST", "/v1/mqtt"): ADMIN,
     ("GET", "/v1/etcd"): USERS,
+    ("GET", "/v1/zookeeper"): USERS,
     **{("GET", f"/v1/service/{name}"): USERS for name in ("list", "find", "watch")},
     **{("POST", f"/v1/service/{name}"): ADMIN for name in SERVICE_BODIES},
     **{("GET", path): READERS for path in QUERIES},

@@ -11,8 +11,8 @@
 namespace asterias::users {
 namespace {
 
-constexpr std::string_view kClaimKinds[] = {"bucket", "vhost", "topic",  "mqtt",
-                                            "etcd",   "lock",  "service"};
+constexpr std::string_view kClaimKinds[] = {"bucket", "vhost", "topic",   "mqtt",
+                                            "etcd",   "lock",  "service", "zookeeper"};
 // The cluster's own channels, keys and services begin with these words, or with "asterias".
 constexpr std::string_view kClusterWords[] = {"agents", "consul", "spark", "sql", "sql-import"};
 
@@ -29,6 +29,11 @@ std::string_view fault_of(const Claim& claim) {
         return "The name has ASCII characters other than space and *?[\\%(),+#, and may end with *";
     if (name.empty() && !claim.is_prefix) return "A name must follow the colon";
     if (claim.kind == Topic) return {};
+    if (claim.kind == ZooKeeper) {
+        if (claim.is_prefix || name.rfind('/') != 0 || name.size() == 1)
+            return "Name a znode at the top of the tree, as in zookeeper:/solr";
+        return name == "/zookeeper" ? "The cluster uses this name itself" : "";
+    }
     if (claim.is_prefix && (claim.kind == Bucket || claim.kind == Vhost))
         return "Name each bucket and virtual host in full, without *";
     if (claim.kind == Vhost) return {};
@@ -77,7 +82,8 @@ std::expected<Claim, std::string_view> parse_claim(std::string_view text) {
     const auto* kind = std::ranges::find(kClaimKinds, lower_case(text.substr(0, colon)));
     if (colon == text.npos || kind == std::end(kClaimKinds))
         return std::unexpected(
-            "A name begins with bucket:, vhost:, topic:, mqtt:, etcd:, lock: or service:");
+            "A name begins with bucket:, vhost:, topic:, mqtt:, etcd:, lock:, service: or "
+            "zookeeper:");
     Claim claim{static_cast<Claim::Kind>(kind - kClaimKinds), std::string(text.substr(colon + 1))};
     claim.is_prefix =
         text.ends_with('*') || (claim.kind == Claim::Kind::Mqtt && text.ends_with('#'));
@@ -103,6 +109,7 @@ std::vector<Claim> claims_of(const std::string& name, const Application& applica
     using enum Claim::Kind;
     std::vector<Claim> all = further_claims(application), widest;
     all.insert(all.end(), {{Bucket, name}, {Vhost, name}, {Topic, topic_prefix_of(name), true}});
+    if (name != "zookeeper") all.push_back({ZooKeeper, "/" + name});
     std::ranges::sort(all, {},
                       [](const Claim& c) { return std::tuple(c.kind, c.name, !c.is_prefix); });
     for (Claim& claim : all)

@@ -9,7 +9,7 @@ namespace asterias::users {
 
 struct Claim {
     // Topic includes consumer groups and transactional IDs.
-    enum class Kind : uint8_t { Bucket, Vhost, Topic, Mqtt, Etcd, Lock, Service };
+    enum class Kind : uint8_t { Bucket, Vhost, Topic, Mqtt, Etcd, Lock, Service, ZooKeeper };
     Kind kind{};
     std::string name{};
     bool is_prefix = false;

@@ -26,6 +26,7 @@ import { sqlPage } from "./sql.js";
 import { live } from "./stream.js";
 import { topicsPage } from "./topics.js";
 import { usersPage } from "./users.js";
+import { zookeeperPage } from "./zookeeper.js";
 
 const views = () => may("view");
 const lists = (kind) => () => mayList(kind);
@@ -46,6 +47,7 @@ const GROUPS = {
     ["files", "Files", filesPage],
     ["sql", "SQL", sqlPage, lists("services")],
     ["etcd", "etcd", etcdPage, views],
+    ["zookeeper", "ZooKeeper", zookeeperPage, views],
   ],
   Messaging: [
     ["queues", "Queues", queuesPage],

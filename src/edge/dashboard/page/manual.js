@@ -11,6 +11,7 @@ const PAGES = {
   files: "guide/files",
   sql: "guide/sql",
   etcd: "guide/etcd",
+  zookeeper: "guide/zookeeper",
   queues: "guide/queues",
   topics: "guide/topics",
   mqtt: "guide/mqtt",

@@ -19,6 +19,7 @@ const ICONS = {
   mqtt: "M5 19h.01M5 12a7 7 0 017 7M5 5a14 14 0 0114 14",
   sql: "M4 5h16v14H4zM4 10h16M10 10v9",
   etcd: "M12 3l8 4.5v9L12 21l-8-4.5v-9zM9.5 12h.01M14.5 12h.01",
+  zookeeper: "M9 3h6v5H9zM3 16h6v5H3zM15 16h6v5h-6zM12 8v4M6 16v-4h12v4",
   services: "M12 3v18M12 6h7l2 2.5-2 2.5h-7M12 13H5l-2 2.5L5 18h7",
   agents: "M10 3h4v4h-4zM3 17h4v4H3zM17 17h4v4h-4zM11 7L6 17M13 7l5 10M7 19h10",
   backups: "M3 4h18v5H3zM5 9v11h14V9M10 13h4",

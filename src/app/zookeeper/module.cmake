@@ -1,0 +1,1 @@
+module(COLD DEPS base client/console app/admin edge/shared edge/zookeeper service/zookeeper)

@@ -1,0 +1,141 @@
+#include "edge/zookeeper/login.h"
+
+#include "base/ascii.h"
+#include "edge/shared/gateway.h"
+#include "facet/lua/sha1.h"
+#include "proto/zookeeper/sasl.h"
+
+namespace asterias::edge_zookeeper {
+namespace {
+
+constexpr std::unexpected<std::string_view> kNoSeat(
+    "this user has no connection left (connections-max)");
+constexpr size_t kNonceDigits = 32;
+
+zk::Answer with_token(std::string_view token) { return {.body = zk::Writer().text(token).take()}; }
+
+}  // namespace
+
+Login::Login(DoorParts& parts, const port::PeerIdentity& peer)
+    : parts_(parts), peer_(peer), timer_(parts.gateway.shard) {
+    if (const auto address = port::Address::parse(peer.address_for_rights()))
+        add({"ip", address->host});
+    if (peer.authenticated) add({"x509", peer.name, true});
+    if (auto user = parts.logins.without_password(peer)) become(std::move(*user));
+}
+
+Login::~Login() {
+    if (give_up_) give_up_();
+}
+
+bool Login::add(const zk::Identity& identity) {
+    if (std::ranges::count(proved_, identity) > 0) return true;
+    size_t bytes = identity.id.size();
+    for (const zk::Identity& earlier : proved_)
+        bytes += earlier.scheme.size() + earlier.id.size();
+    if (bytes > kLoginBytesMax) {
+        parts_.gateway.recorder.count_limit("zookeeper-login-bytes-max");
+        return false;
+    }
+    proved_.push_back(identity);
+    gather_identities();
+    return true;
+}
+
+bool Login::become(edge::User user) {
+    if (!parts_.logins.take_seat(seat_, user, peer_)) return false;
+    rights_.emplace(std::move(user));
+    gather_identities();
+    return true;
+}
+
+void Login::gather_identities() {
+    identities_ = rights_ ? rights_->identities() : zk::Identities();
+    identities_.insert(identities_.end(), proved_.begin(), proved_.end());
+}
+
+bool Login::review() {
+    if (!rights_) return true;
+    auto user = parts_.logins.renewed(rights_->user());
+    if (!user) return false;
+    rights_.emplace(std::move(*user));
+    gather_identities();
+    return true;
+}
+
+Bytes Login::describe() const {
+    zk::Writer out;
+    out.i32(proved_.size());
+    for (const auto& [scheme, id, is_login] : proved_)
+        out.text(scheme).text(scheme == "digest" ? id.substr(0, id.find(':')) : id);
+    return out.take();
+}
+
+void Login::conclude(const Outcome& outcome, Duration delay) {
+    timer_.start(delay, [this, outcome] { std::exchange(done_, {})(outcome); });
+}
+
+void Login::take(const zk::Request& request, Done done) {
+    done_ = std::move(done);
+    const std::string sent = request.data.value_or(Bytes()).str();
+    const std::string_view scheme = request.path.view();
+    if (sent.size() > kLoginBytesMax) return conclude(zk::Answer{zk::Code::AuthFailed});
+    if (request.op == zk::Op::Sasl) return take_sasl(sent);
+    if (scheme == "digest") return take_digest(sent);
+    const bool is_proved = scheme == "ip" || (scheme == "x509" && peer_.authenticated);
+    conclude(zk::Answer{is_proved ? zk::Code::Ok : zk::Code::AuthFailed});
+}
+
+// A wrong password is no error, because it may be meant for an ACL and not for a user.
+void Login::take_digest(const std::string& credentials) {
+    std::string_view rest = credentials;
+    const std::string name(http::cut(rest, ":")), password(rest);
+    const std::string hash = json::to_base64(from_hex(lua::sha1_hex(credentials)).value());
+    if (!add({"digest", name + ":" + hash, true}))
+        return conclude(zk::Answer{zk::Code::AuthFailed});
+    if (!parts_.logins.has_users() || has_own_user() ||
+        (rights_ && !parts_.gateway.options.guard->knows(name)))
+        return conclude(zk::Answer());
+    const auto on_verdict = [this, self = anchor_.weak(), name,
+                             password](edge::Guard::Verdict verdict) {
+        if (!self.get()) return;
+        if (verdict == edge::Guard::Verdict::Busy)
+            return conclude(std::unexpected(edge::kBusyPasswords));
+        auto user = parts_.logins.conclude(verdict, peer_, name, password, parts_.wrong_passwords);
+        if (!user) return conclude(zk::Answer(), edge::wait_after_wrong_password(++failures_));
+        conclude(become(std::move(*user)) ? Outcome() : kNoSeat);
+    };
+    give_up_ = parts_.logins.check(peer_, name, password, on_verdict);
+}
+
+// DIGEST-MD5 needs the secret itself, which the cluster stores only for access keys.
+void Login::take_sasl(std::string_view token) {
+    const edge::DirectoryPtr known = parts_.logins.directory();
+    const zk::Answer refusal{zk::Code::AuthFailed};
+    if (!known || !parts_.options.md5) return conclude(refusal);
+    if (token.empty()) {
+        nonce_ = parts_.gateway.options.guard->random_digits(kNonceDigits);
+        return conclude(with_token(zk::digest_challenge(nonce_)));
+    }
+    const zk::DigestResponse sent(token);
+    const std::string nonce = std::exchange(nonce_, {});
+    const int64_t second = parts_.gateway.shard.clock().wall().millis() / 1000;
+    std::string id = sent["username"];
+    auto secret = known->secret_of(id, second);
+    if (!secret) secret = known->secret_of(id = users::stored_key_id(id), second);
+    auto user = secret ? known->by_token(id, *secret, second) : std::nullopt;
+    const auto proofs = sent.proofs(parts_.options.md5, secret.value_or(""));
+    if (!user || nonce.empty() || sent["nonce"] != nonce ||
+        !zk::is_same_secret(sent["response"], proofs.client)) {
+        parts_.wrong_passwords.add(peer_.address, parts_.gateway.now());
+        parts_.logins.record_wrong_password(peer_, user ? user->name : "");
+        return conclude(refusal, edge::wait_after_wrong_password(++failures_));
+    }
+    parts_.logins.record({edge::AuditEvent::Kind::Login, parts_.logins.actor(*user, peer_), "login",
+                          "access key " + sent["username"]});
+    if (!add({"sasl", user->name, true})) return conclude(refusal);
+    if (!has_own_user() && !become(std::move(*user))) return conclude(kNoSeat);
+    conclude(with_token("rspauth=" + proofs.server));
+}
+
+}  // namespace asterias::edge_zookeeper

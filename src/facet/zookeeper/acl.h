@@ -1,0 +1,32 @@
+// facet/zookeeper/acl.h: ZooKeeper's access control lists. A stored ACL has the encoding of the
+// protocol, and is empty if it is kOpenAcl. Threading: pure functions.
+#pragma once
+
+#include "facet/zookeeper/limits.def"
+#include "proto/zookeeper/packets.h"
+#include "wire/members.h"
+
+namespace asterias::zookeeper {
+
+// An identity of this scheme passes every ACL.
+inline constexpr std::string_view kSuperScheme = "super";
+
+struct Identity {
+    std::string scheme{}, id{};
+    bool is_login = false;  // an entry of the scheme `auth` stands for it
+    bool operator==(const Identity&) const = default;
+    WIRE_FIELDS(scheme, id, is_login)
+};
+using Identities = std::vector<Identity>;
+
+// Whether the stored ACL gives any of these permissions.
+bool permits(const Bytes& acl, int32_t permissions, const Identities& client);
+// Returns the ACL to store for the one in a request, or nothing if that is invalid.
+std::optional<Bytes> stored_acl(const Bytes& sent, const Identities& client);
+// Only a client that may change the ACL sees the hashes of its passwords.
+Acl shown_acl(const Bytes& acl, const Identities& client);
+
+// Its time does not show where the two differ.
+bool is_same_secret(std::string_view a, std::string_view b);
+
+}  // namespace asterias::zookeeper

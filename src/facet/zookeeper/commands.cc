@@ -1,0 +1,143 @@
+// The rows of commands.def.
+#include "base/mutant.h"
+#include "core/store/command.h"
+#include "core/store/lease.h"
+#include "facet/zookeeper/operations.h"
+#include "facet/zookeeper/survey.h"
+
+namespace asterias::zookeeper {
+namespace {
+
+// A command takes no further request or record once it has written or read this much.
+constexpr size_t kStepBytes = 1024 * 1024;
+constexpr size_t kSubtreeStepNodes = 2048;
+
+Attached attach_session(Tree& tree, const Attach& wish) {
+    if (wish.session == 0) {
+        ++tree.head.sessions;
+    } else {
+        const auto known = tree.live_session(wish.session);
+        if (!known || !is_same_secret(known->password.view(), wish.password.view())) return {};
+        // The client has seen writes that are lost, as when all disks went back to a copy.
+        if (wish.last_zxid > tree.head.zxid) {
+            tree.end_session(wish.session);
+            return {};
+        }
+        tree.announce(EventType::None, lease_of(wish.session), {});
+    }
+    const int64_t attachment = tree.stamp(), id = wish.session ? wish.session : attachment;
+    tree.put_as(kv::key_of(Table::Session, id),
+                Session{attachment, wish.password, wish.timeout_ms, wish.node, wish.address});
+    kv::begin_lease(tree.run(), lease_of(id),
+                    int64_t{wish.timeout_ms} + renewal_ms_of(wish.timeout_ms), tree.head.era);
+    return {id, attachment, tree.head.began, tree.head.logged};
+}
+
+kv::Reply serve_batch(Tree& tree, const Batch& batch) {
+    constexpr size_t kAnswerBytes = 24;
+    const bool may_write = tree.run().c.is_write();
+    Report report;
+    report.parts.reserve(batch.parts.size());
+    size_t bytes = 0;
+    for (const Part& part : batch.parts) {
+        Served& served = report.parts.emplace_back();
+        const auto session = tree.live_session(part.session);
+        served.is_attached = session && (session->attachment == part.attachment ||
+                                         MUTANT(zookeeper_old_connection_writes));
+        served.answers.reserve(part.packets.size());
+        Operations operations(tree, part);
+        for (const Bytes& packet : part.packets) {
+            if (!served.is_attached || bytes + tree.work() > kStepBytes) break;
+            const auto request = read_request(packet);
+            if (!request || (is_write(request->op) && !may_write))
+                return kv::Reply::error(kv::kSyntaxError);
+            bytes +=
+                kAnswerBytes + served.answers.emplace_back(operations.serve(*request)).body.size();
+            served.is_attached = request->op != Op::CloseSession;
+        }
+    }
+    tree.write_events();
+    report.logged = tree.head.logged;
+    return kv::Reply::bulk(members::encode(report, bytes + kAnswerBytes));
+}
+
+Changes read_changes(Tree& tree, const ChangesRequest& request) {
+    const Head& head = tree.head;
+    Changes changes{head.logged,
+                    request.after > head.logged ||
+                        request.after < std::max(head.began, head.logged - kChangeRecordsMax)};
+    size_t bytes = 0;
+    for (int64_t at = request.after; !changes.is_lost && at < head.logged && bytes < kStepBytes;
+         ++at) {
+        const auto record = tree.get(kv::key_of(Table::Change, (at + 1) % kChangeRecordsMax));
+        bytes += changes.records.emplace_back(record.value()).size();
+    }
+    return changes;
+}
+
+SubtreeStep measure_subtree(Tree& tree, const Subtree& subtree) {
+    SubtreeStep step;
+    const auto add = [&step](size_t path_bytes, const Node& node) {
+        ++step.nodes;
+        step.bytes += path_bytes + node.size + node.acl.size();
+    };
+    const Node* top = tree.find(subtree.path);
+    if (!top) return step;
+    if (subtree.from.empty()) add(subtree.path.size(), *top);
+    for (const std::string& prefix : prefixes_below(subtree.path))
+        tree.visit(prefix, subtree.from, kSubtreeStepNodes - step.nodes, [&](const kv::Pair& pair) {
+            add(pair.key.size() - 1, members::decode<Node>(pair.value).value());
+            step.next = pair.key.str() + '\0';
+            return true;
+        });
+    step.has_more = step.nodes == kSubtreeStepNodes;
+    return step;
+}
+
+// In descending order of the keys, each znode comes after all of its children.
+SubtreeStep erase_subtree(Tree& tree, const Subtree& subtree) {
+    SubtreeStep step;
+    if (!tree.find(subtree.path) || std::ranges::count(kFixedPaths, subtree.path) > 0) return step;
+    const auto [children, deeper] = prefixes_below(subtree.path);
+    for (const std::string& prefix : {deeper, children}) {
+        const Bytes end = kv::after_prefix(Bytes::copy(prefix));
+        for (const kv::Pair& pair :
+             tree.range(prefix, end.view(), kSubtreeStepNodes, kv::Direction::Down)) {
+            tree.erase(path_in(pair.key));
+            step.has_more = ++step.nodes == kSubtreeStepNodes || tree.work() > kStepBytes;
+            if (step.has_more) return step;
+        }
+    }
+    tree.erase(subtree.path);
+    ++step.nodes;
+    return step;
+}
+
+void on_timer(Tree& tree, std::string_view lease) {
+    if (const auto id = static_cast<int64_t>(from_big_endian(lease)); lease == lease_of(id))
+        return tree.end_session(id);
+    const Node* node = tree.find(lease);
+    if (!node || !node->has_timer) return kv::end_lease(tree.run(), lease);
+    if (node->is_lapsing() && (node->is_container || node->mtime + node->ttl_ms <= tree.now_ms()))
+        return tree.erase(lease);
+    tree.edit(lease).has_timer = false;
+}
+
+}  // namespace
+}  // namespace asterias::zookeeper
+
+namespace asterias::kv {
+
+Reply zookeeper_timer(Run& run) {
+    zookeeper::Tree tree(run);
+    zookeeper::on_timer(tree, run.c.values[0].view());
+    tree.finish();
+    return Reply::ok();
+}
+
+#define ROWS_OF "facet/zookeeper/commands.def"
+#define HANDLER(name, handler) \
+    Reply name(Run& run) { return evaluate_call(run, zookeeper::handler); }
+#include "facet/all/commands.def"
+
+}  // namespace asterias::kv

@@ -1,0 +1,1 @@
+module(COLD DEPS facet/zookeeper service/cluster)

@@ -1,0 +1,191 @@
+#include "tool/zookeeper/import.h"
+
+#include <thread>
+
+#include "base/ascii.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "client/login.h"
+#include "tool/transfer/stop_signal.h"
+#include "tool/transfer/transfer_link.h"
+#include "tool/transfer/transfer_report.h"
+#include "tool/zookeeper/walk.h"
+
+namespace asterias::app::from_zookeeper {
+namespace {
+
+using zookeeper::Code, zookeeper::Op;
+
+constexpr Duration kLookEvery = milliseconds(500);
+
+struct Source {
+    ZooKeeperPort port;
+    std::string top;
+};
+
+Result<Source> source_of(std::string_view text, AccessOptions options) {
+    const size_t slash = std::min(text.find('/', text.find("://") + 3), text.size());
+    const std::string top(slash < text.size() ? text.substr(slash) : "/");
+    const http::Url url = http::Url::split(text.substr(0, slash), http::Url::Syntax::AnyPassword)
+                              .value_or(http::Url{});
+    options.tls = url.scheme == "zookeepers";
+    if (url.login) options.user = *url.login;
+    auto address = port::Address::parse(url.authority, 2181);
+    if (!address || text.substr(0, slash).contains(',') || options.user.contains(':') ||
+        !zookeeper::is_valid_path(top) || zookeeper::is_within(top, "/zookeeper"))
+        return fail(
+            Errc::InvalidArgument,
+            "the URL of ZooKeeper is not zookeeper://[USER@]HOST[:PORT][/PATH] with one host; its "
+            "password belongs in ASTERIAS_SOURCE_PASSWORD or --source-password-file");
+    Access access = TRY(access_of(options, {"--source-", "ASTERIAS_SOURCE_PASSWORD"}));
+    return Source{{std::move(*address), std::move(access)}, top};
+}
+
+Result<ZooKeeperPort> target_of(Link& link) {
+    const resp::Value setting = TRY(link.demand({"CONFIG", "GET", "zookeeper-port"}));
+    const std::string_view text = setting.items.size() == 2 ? setting.items[1].text.view() : "0";
+    const port::Address address{link.address().host, to_number<uint16_t>(text).value_or(0)};
+    if (address.port == 0)
+        return fail(Errc::Conflict,
+                    "the node at " + link.address().describe() +
+                        " has no ZooKeeper port; start it with --zookeeper-port PORT");
+    return ZooKeeperPort(address, TRY(login()));
+}
+
+class Import {
+public:
+    Import(Source source, ZooKeeperPort target, const Caller& caller)
+        : source_(std::move(source.port)),
+          target_(std::move(target)),
+          top_(std::move(source.top)),
+          caller_(caller) {}
+    ~Import() {
+        source_.close();
+        target_.close();
+    }
+
+    // What a copy has left out is more telling than the differences that follow from it.
+    Result<> run(Task task, bool follows) {
+        if (TRY(source_.ask(Op::Exists, top_)).code == Code::NoNode)
+            return fail(Errc::InvalidArgument, source_.name() + " has no znode " + shown(top_));
+        TRY(pass(task));
+        if (follows) TRY(follow(task));
+        if (task != Task::Compare && tally_.problems == 0) TRY(pass(Task::Compare));
+        if (zookeeper::Reader(TRY(source_.ask(Op::GetChildren, "/zookeeper/quota")).body).count() >
+            0)
+            caller_.tell("left out: the quotas of ZooKeeper. Give an application a quota instead");
+        return tally_.problems == 0 ? count_again() : Result<>();
+    }
+
+    int report(bool as_json) const {
+        const auto as_object = [](const auto& problem) {
+            return json::Object().add("path", problem.first).add("reason", problem.second);
+        };
+        if (as_json) {
+            print_json(json::Object()
+                           .add("equal", tally_.problems == 0)
+                           .add("znodes", tally_.znodes)
+                           .add("ephemerals", tally_.ephemerals)
+                           .add("written", written_)
+                           .add("removed", removed_)
+                           .add("differences", tally_.problems)
+                           .add("problems", json::Array::of(tally_.listed, as_object)));
+        } else {
+            for (const auto& [path, reason] : tally_.listed)
+                std::printf("%s: %s\n", path.c_str(), reason.c_str());
+            std::string text = "Compared " + count_text(tally_.znodes, "znode") + ", wrote " +
+                               std::to_string(written_) + " and removed " +
+                               std::to_string(removed_) + ". The trees have " +
+                               count_text(tally_.problems, "difference") + ".";
+            if (tally_.ephemerals > 0)
+                text += " Left out " + count_text(tally_.ephemerals, "ephemeral znode") +
+                        " of clients that still use the source.";
+            std::puts(text.c_str());
+        }
+        return tally_.problems == 0 ? kDone : kCheckFailed;
+    }
+
+private:
+    // The source may be a follower, which lags until it is told to sync.
+    Result<int64_t> source_zxid() { return TRY(source_.ask(Op::Sync, top_)).zxid; }
+
+    Result<> pass(Task task) {
+        zxid_ = TRY(source_zxid());
+        tally_ = TRY(walk(source_, target_, top_, task));
+        written_ += tally_.written;
+        removed_ += tally_.removed;
+        return {};
+    }
+
+    Result<> follow(Task task) {
+        caller_.tell("following ZooKeeper; Ctrl-C or SIGTERM ends it");
+        for (bool is_last = false; !is_last;) {
+            std::this_thread::sleep_for(kLookEvery);
+            is_last = is_stop_asked();
+            TRY(target_.ask(Op::Sync, top_));  // keeps the session
+            if (TRY(source_zxid()) != zxid_) TRY(pass(task));
+        }
+        return {};
+    }
+
+    // ZooKeeper can count its znodes from version 3.6 on.
+    Result<> count_again() {
+        const auto all = TRY(source_.ask(Op::GetAllChildrenNumber, top_));
+        if (all.code != Code::Ok) return {};
+        uint64_t counted = zookeeper::Reader(all.body).u32() + 1;
+        if (top_ == "/")
+            counted -=
+                zookeeper::Reader(TRY(source_.ask(Op::GetAllChildrenNumber, "/zookeeper")).body)
+                    .u32() +
+                1;
+        if (const uint64_t found = tally_.znodes + tally_.ephemerals; found != counted)
+            tally_.note(top_, "the source now counts " + count_text(counted, "znode") + ", but " +
+                                  std::to_string(found) + " were found");
+        return {};
+    }
+
+    ZooKeeperPort source_, target_;
+    const std::string top_;
+    const Caller& caller_;
+    Tally tally_;       // of the last pass
+    int64_t zxid_ = 0;  // of the source, before that pass
+    uint64_t written_ = 0, removed_ = 0;
+};
+
+}  // namespace
+}  // namespace asterias::app::from_zookeeper
+
+namespace asterias::app {
+
+bool is_zookeeper_url(std::string_view text) {
+    return text.starts_with("zookeeper://") || text.starts_with("zookeepers://");
+}
+
+int run_import_from_zookeeper(const TransferOptions& options, const AccessOptions& source,
+                              bool follows, bool compares) {
+    using namespace from_zookeeper;
+    const Caller caller{"import", "--node", options.json};
+    if (options.strict || options.resume)
+        return caller.fail(
+            kUsage,
+            "--strict and --resume do not apply to ZooKeeper. To continue an import, run it again");
+    if (compares && (follows || options.replace))
+        return caller.fail(kUsage,
+                           "--compare copies nothing, so it takes no --follow or --replace");
+    const auto code = [&]() -> Result<int> {
+        Source from = TRY(source_of(options.file, source));
+        auto link = TRY_OR_EXIT(Link::open(options, caller));
+        ZooKeeperPort to = TRY(target_of(link));
+        Import import(std::move(from), std::move(to), caller);
+        if (follows) catch_first_stop_signal();
+        TRY(import.run(compares          ? Task::Compare
+                       : options.replace ? Task::Replace
+                                         : Task::Copy,
+                       follows));
+        return import.report(options.json);
+    }();
+    return code ? *code : print_error(caller, code.error());
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,2 @@
+module(COLD DEPS base wire/json port proto/http proto/zookeeper client client/console
+            tool/transfer)

@@ -1,0 +1,42 @@
+// tool/zookeeper/port.h: a blocking client of one ZooKeeper server, or of one of our nodes.
+// Threading: one thread.
+#pragma once
+
+#include "client/client.h"
+#include "proto/zookeeper/packets.h"
+
+namespace asterias::app {
+
+class ZooKeeperPort {
+public:
+    struct Response {
+        int64_t zxid = 0;
+        zookeeper::Code code{};
+        Bytes body{};
+    };
+    using Requests = std::vector<zookeeper::Request>;
+
+    ZooKeeperPort(port::Address address, Access access)
+        : address_(std::move(address)), access_(std::move(access)) {}
+
+    // Sends all requests, and returns their responses. After a lost connection, it sends all of
+    // them again in a new session. Errors: Unavailable, Conflict (the login is refused), Corrupt.
+    Result<std::vector<Response>> ask(const Requests& requests);
+    Result<Response> ask(zookeeper::Op op, std::string_view path);
+    void close();
+    std::string name() const { return address_.describe(); }
+
+private:
+    Result<> connect();
+    Result<std::vector<Response>> exchange(const Requests& requests);
+    Result<Bytes> read_bytes(size_t count);
+    Result<Bytes> read_packet();
+
+    port::Address address_;
+    Access access_;
+    std::optional<Socket> socket_;
+    Bytes received_;
+    bool was_reached_ = false;
+};
+
+}  // namespace asterias::app

@@ -1,0 +1,234 @@
+#include "tool/zookeeper/walk.h"
+
+#include <set>
+
+#include "base/checksum/crc32c.h"
+#include "client/console/text.h"
+#include "tool/transfer/transfer_report.h"
+
+namespace asterias::app::from_zookeeper {
+namespace {
+
+using namespace zookeeper;
+using Paths = std::vector<std::string>;
+
+// The requests of one round must fit into the socket's buffer, because nothing is read meanwhile.
+constexpr size_t kRoundPathsMost = 256, kRoundPathBytesMost = 16 * 1024;
+constexpr size_t kListedProblemsMost = 100;
+
+struct Znode {
+    Code code = Code::Ok;
+    std::optional<Bytes> data{};
+    Stat stat{};
+    Acl acl{};
+    std::set<std::string> children{};
+};
+
+Paths take_round(Paths& waiting) {
+    Paths round;
+    for (size_t bytes = 0;
+         !waiting.empty() && round.size() < kRoundPathsMost && bytes < kRoundPathBytesMost;
+         waiting.pop_back())
+        bytes += round.emplace_back(std::move(waiting.back())).size();
+    return round;
+}
+
+Result<std::vector<Znode>> read_znodes(ZooKeeperPort& side, const Paths& paths) {
+    ZooKeeperPort::Requests requests;
+    for (const std::string& path : paths)
+        for (const Op op : {Op::GetChildren, Op::GetAcl, Op::GetData})
+            requests.push_back({.op = op, .path = Bytes::copy(path)});
+    const auto responses = TRY(side.ask(requests));
+    std::vector<Znode> all(paths.size());
+    for (size_t i = 0; i < responses.size(); ++i) {
+        Znode& znode = all[i / 3];
+        if (znode.code == Code::Ok) znode.code = responses[i].code;
+        if (znode.code != Code::Ok) continue;
+        Reader in(responses[i].body);
+        if (requests[i].op == Op::GetData) {
+            znode.data = in.nullable();
+            znode.stat = in.stat();
+        } else if (requests[i].op == Op::GetAcl) {
+            znode.acl = in.acl();
+        } else {
+            for (size_t left = in.count(); left > 0; --left)
+                in.require(!znode.children.insert(in.text().str()).first->empty());
+        }
+        if (!in.ok()) return fail(Errc::Corrupt, side.name() + " has sent a malformed response");
+    }
+    return all;
+}
+
+bool hides_digest(const AclEntry& entry) {
+    return entry.scheme.view() == "digest" && entry.id.view().ends_with(":x");
+}
+
+// An ephemeral child counts as deleted. The root may also have the children of other applications.
+std::string_view difference(std::string_view path, const Znode& theirs, const Znode& ours) {
+    const auto counter = [](const Stat& stat) {
+        return static_cast<uint32_t>(int64_t{stat.cversion} + stat.children);
+    };
+    const bool is_root = path == "/";
+    if (ours.code == Code::NoNode) return "the cluster lacks it";
+    if (theirs.data != ours.data) return "its data differs";
+    if (std::set(theirs.acl.begin(), theirs.acl.end()) !=
+        std::set(ours.acl.begin(), ours.acl.end()))
+        return "its ACL differs";
+    if (is_root ? counter(theirs.stat) > counter(ours.stat)
+                : counter(theirs.stat) != counter(ours.stat))
+        return "its sequence counter differs";
+    Stat rest = ours.stat;
+    rest.cversion = theirs.stat.cversion;
+    rest.children = theirs.stat.children;
+    return is_root || rest == theirs.stat ? "" : "its versions, zxids or times differ";
+}
+
+std::string reason_of(Code code) {
+    switch (code) {
+        case Code::NodeExists:
+            return "a client or another import has written it in the cluster; "
+                   "--replace overwrites it unless it is ephemeral";
+        case Code::NoAuth:
+            return "the cluster denies access; run the import as an administrator, with --user";
+        case Code::InvalidAcl:
+            return "its ACL is too long, or has a scheme that the cluster lacks";
+        case Code::NoSpace:
+            return "the disk or the keyspace @zookeeper is full";
+        case Code::NotEmpty:
+            return "it has children that cannot be removed";
+        case Code::NoNode:
+            return "the cluster lacks its parent";
+        default:
+            return "the cluster answers with the error " + std::to_string(std::to_underlying(code));
+    }
+}
+
+class Walk {
+public:
+    Walk(ZooKeeperPort& source, ZooKeeperPort& target, Task task)
+        : source_(source), target_(target), task_(task) {}
+
+    Result<Tally> run(const std::string& top) {
+        Progress progress(task_ == Task::Compare ? "compare" : "import", 0);
+        for (waiting_ = {top}; !waiting_.empty();) {
+            TRY(visit(take_round(waiting_)));
+            if (progress.is_due())
+                progress.draw(tally_.znodes, 0, count_text(tally_.znodes, "znode"));
+        }
+        return std::move(tally_);
+    }
+
+private:
+    Request order(Op op, const std::string& path) const {
+        return {
+            .op = op, .path = Bytes::copy(path), .number = origin_, .flag = task_ == Task::Replace};
+    }
+
+    // Returns whether both sides can be compared. If not, nothing below the znode is visited.
+    bool admit(const std::string& path, const Znode& theirs, const Znode& ours) {
+        if (theirs.code == Code::NoNode || theirs.stat.ephemeral_owner != 0) {
+            tally_.ephemerals += theirs.code == Code::Ok;
+            if (ours.code != Code::NoNode) surplus_.push_back(path);
+            return false;
+        }
+        ++tally_.znodes;
+        if (theirs.code != Code::Ok || std::ranges::any_of(theirs.acl, hides_digest))
+            tally_.note(
+                path,
+                "the source does not show its data or its ACL; log in there as the super user");
+        else if (ours.code != Code::Ok && ours.code != Code::NoNode)
+            tally_.note(path, reason_of(ours.code));
+        else
+            return true;
+        return false;
+    }
+
+    void descend(const std::string& path, const Znode& theirs, const Znode& ours) {
+        for (const std::string& name : theirs.children)
+            if (path != "/" || name != "zookeeper") waiting_.push_back(child_of(path, name));
+        for (const std::string& name : ours.children)
+            if (!theirs.children.contains(name)) surplus_.push_back(child_of(path, name));
+    }
+
+    Result<> visit(const Paths& paths) {
+        const auto theirs = TRY(read_znodes(source_, paths)),
+                   ours = TRY(read_znodes(target_, paths));
+        ZooKeeperPort::Requests copies;
+        std::vector<size_t> places;
+        for (size_t i = 0; i < paths.size(); ++i) {
+            if (!admit(paths[i], theirs[i], ours[i])) continue;
+            const std::string_view reason = difference(paths[i], theirs[i], ours[i]);
+            if (reason.empty() || task_ == Task::Compare) {
+                if (!reason.empty()) tally_.note(paths[i], std::string(reason));
+                descend(paths[i], theirs[i], ours[i]);
+                continue;
+            }
+            Request& copy = copies.emplace_back(order(Op::Adopt, paths[i]));
+            copy.data = theirs[i].data;
+            copy.acl = Writer().acl(theirs[i].acl).take();
+            copy.stat = Writer().stat(theirs[i].stat).take();
+            places.push_back(i);
+        }
+        const auto responses = TRY(target_.ask(copies));
+        for (size_t n = 0; n < places.size(); ++n) {
+            const size_t i = places[n];
+            const Code code = responses[n].code;
+            code == Code::Ok ? void(++tally_.written) : tally_.note(paths[i], reason_of(code));
+            if (code == Code::Ok || paths[i] == "/") descend(paths[i], theirs[i], ours[i]);
+        }
+        return remove(std::exchange(surplus_, {}), true);
+    }
+
+    Result<> remove(Paths paths, bool with_children) {
+        while (!paths.empty()) {
+            ZooKeeperPort::Requests deletions;
+            for (const std::string& path : take_round(paths)) {
+                const bool is_at_top = parent_of(path) == "/";
+                if (task_ != Task::Compare)
+                    deletions.emplace_back(order(Op::Discard, path)).flag &= !is_at_top;
+                else if (!is_at_top)
+                    tally_.note(path, "the source lacks it");
+            }
+            const auto responses = TRY(target_.ask(deletions));
+            for (size_t i = 0; i < deletions.size(); ++i) {
+                const std::string path = deletions[i].path.str();
+                const Code code = responses[i].code;
+                if (code == Code::Ok || code == Code::NoNode)
+                    ++tally_.removed;
+                else if (code == Code::NotEmpty && with_children)
+                    TRY(remove_subtree(path));
+                else if (code != Code::NodeExists || parent_of(path) != "/")
+                    tally_.note(path, reason_of(code));
+            }
+        }
+        return {};
+    }
+
+    Result<> remove_subtree(const std::string& path) {
+        Paths children;
+        for (const auto found = TRY(read_znodes(target_, {path}));
+             const std::string& name : found[0].children)
+            children.push_back(child_of(path, name));
+        TRY(remove(std::move(children), true));
+        return remove({path}, false);
+    }
+
+    ZooKeeperPort &source_, &target_;
+    const Task task_;
+    const int64_t origin_ = int64_t{crc32c(source_.name())} + 1;
+    Paths waiting_, surplus_;
+    Tally tally_;
+};
+
+}  // namespace
+
+void Tally::note(std::string_view path, std::string reason) {
+    if (++problems <= kListedProblemsMost) listed.emplace_back(shown(path), std::move(reason));
+}
+
+Result<Tally> walk(ZooKeeperPort& source, ZooKeeperPort& target, const std::string& path,
+                   Task task) {
+    return Walk(source, target, task).run(path);
+}
+
+}  // namespace asterias::app::from_zookeeper

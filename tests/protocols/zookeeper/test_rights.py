@@ -1,0 +1,96 @@
+"""Our users and applications at the ZooKeeper port. test_same_answers.py covers the ACLs."""
+import json
+import subprocess
+
+import pytest
+from _cli import REFUSED, USAGE
+from _cluster import Cluster
+from _tap import PATIENCE, poll
+from _users import add_user, close, http_as, operate, password_of
+from _zookeeper import CREATED, JAR, JAVA, NO_AUTH, NO_NODE, NO_SPACE, OPEN, hosts_of, kazoo
+
+pytestmark = pytest.mark.together
+PRIVATE = [(31, "auth", "")]
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Cluster(nodes=1, zookeeper=True) as cluster:
+        close(cluster)
+        yield cluster.nodes[0]
+        cluster.expect_alive()
+
+
+@pytest.fixture
+def as_user(node, session):
+    return lambda name: session(node, login=f"{name}:{password_of(name)}")
+
+
+def told(node, *words):
+    done = operate(node, *words, "--json")
+    assert done.returncode == 0, done
+    return json.loads(done.stdout)
+
+
+@pytest.mark.parametrize("login", [None, "root:wrong", "nobody:x", "root"])
+def test_a_stranger_gets_nothing(node, session, login):
+    client = session(node, login=login)
+    assert client.ask("exists", "/", True) == client.create("/x") == NO_AUTH
+
+
+def test_a_path_has_the_rights_of_a_key(node, as_user):
+    add_user(node, "ann", "--role", "writer", "--keys", "/teams/ann*")
+    add_user(node, "reader", "--role", "reader")
+    root, ann, reader = map(as_user, ("root", "ann", "reader"))
+    ann.ask("set_watches", 0, [], ["/zookeeper"], [], [], ["/"])
+    for path in "/teams", "/teams/bob":
+        root.create(path)
+    assert ann.create("/teams/ann", b"hidden", PRIVATE) == [b"/teams/ann"]
+    assert ann.events == [(CREATED, "/teams"), (CREATED, "/teams/ann")]
+    denied = [("get", "/teams/bob", False), ("delete", "/teams/bob", -1)]
+    denied += [("multi_read", denied[:1]), ("multi", denied[1:]), ("children", "/teams", False)]
+    assert set(ann.pipeline([*denied, ("discard", "/teams/ann", 0, True)])) == {NO_AUTH}
+    assert reader.create("/x") == reader.ask("get", "/teams/ann", False) == NO_AUTH
+    assert root.ask("get", "/teams/ann", False)[0] == b"hidden"
+    for name in "root", "reader":
+        page = http_as(node, name).ask("GET", "/v1/zookeeper?op=show&path=/teams/ann")
+        assert (b"hidden" in page.body) == (name == "root")
+    told(node, "user", "remove", "ann")
+    assert ann.is_cut_off()
+
+
+@pytest.mark.filterwarnings("ignore:No chroot path")
+def test_an_application_owns_its_subtrees(node, session, as_user):
+    root = as_user("root")
+    root.create("/shop-next")
+    assert operate(node, "app", "create", "shop-next").returncode == REFUSED
+    assert operate(node, "app", "create", "shop", "--names", "zookeeper:/a/b").returncode == USAGE
+    made = told(node, "app", "create", "shop", "--quota", "1MiB", "--names", "zookeeper:/solr")
+    hosts, path, login = (made["variables"][f"ZOOKEEPER_{n}"] for n in ("HOSTS", "PATH", "DIGEST"))
+    with kazoo(hosts + path, auth_data=[("digest", login)]) as client, client.Lock("/locks/a"):
+        assert root.ask("count", "/shop") == [3]
+    shop = session(node, login=login)
+    assert shop.create("/solr", acl=PRIVATE) == [b"/solr"]
+    assert shop.create("/shop", mode=2) == shop.ask("exists", "/shop-next", False) == NO_AUTH
+    shop.pipeline([("create", "/shop/locks/", b"", OPEN, 3)] * 3000)
+    shop.pipeline([("create", "/solr/", bytes(600_000), OPEN, 2)] * 2)
+    poll(lambda: shop.create("/shop/n", mode=2) == NO_SPACE, PATIENCE, "the quota")
+    told(node, "app", "delete", "shop", "--yes")
+    assert root.ask("count", "/shop") == root.ask("count", "/solr") == NO_NODE
+    assert root.ask("count", "/shop-next") == [0]
+
+
+def test_java_logs_in_by_sasl_with_an_access_key(node, as_user, tmp_path):
+    add_user(node, "storm", "--role", "writer")
+    key, root = told(node, "user", "key", "storm"), as_user("root")
+    for path, secret in ("/right", key["token"]), ("/wrong", "other"):
+        (tmp_path / "jaas").write_text(
+            "Client { org.apache.zookeeper.server.auth.DigestLoginModule required "
+            f'username="{key["token_id"]}" password="{secret}"; }};'
+        )
+        line = [*JAVA, f"-Djava.security.auth.login.config={tmp_path}/jaas", "-cp", JAR]
+        line += ["org.apache.zookeeper.ZooKeeperMain", "-server", hosts_of(node.zookeeper)]
+        subprocess.run([*line, "create", path, "data", "auth::r"], timeout=PATIENCE)
+    assert root.ask("get_acl", "/right")[0] == [[1, b"sasl", b"storm"]]
+    assert root.ask("get_acl", "/wrong") == NO_NODE
+    assert as_user("storm").ask("get", "/right", False)[0] == b"data"
