@@ -1,7 +1,9 @@
 """The rows `objects`: large and small objects through one S3 port, beside three nodes of MinIO."""
 import contextlib
+import functools
 import http.client
 import os
+import subprocess
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -22,6 +24,7 @@ HOST = "127.0.0.1"
 NODES = 3
 OBJECT_MIB = 64
 CLIENTS = 4
+CODES = ("copies", "2+1")  # beside the default
 REGION = "us-east-1"
 KEY_ID, SECRET = "bench", 40 * "0"
 SMALL_BYTES, SMALL_OBJECTS, SMALL_CLIENTS = 4096, 2000, 32
@@ -82,7 +85,7 @@ def small_objects(bench: Bench, system: System, port: int, method: str) -> Figur
     return {method: figures["per_second"], f"{method}_cpu_us": figures["cpu_us"]}
 
 
-def transfer(bench: Bench, system: System, port: int) -> Figures:
+def transfer(bench: Bench, system: System, port: int, code: str = "log") -> Figures:
     """Starts the system, writes `--mib`, reads it, and deletes the system with its data."""
     content = os.urandom(OBJECT_MIB * MIB)
     paths = [f"/bench/{number}" for number in range(max(1, bench.options.mib // OBJECT_MIB))]
@@ -105,6 +108,10 @@ def transfer(bench: Bench, system: System, port: int) -> Figures:
     with bench.running(system):
         first = content[: 16 * MIB]  # enough chunks to create their groups
         wait_until("a bucket", lambda: succeeds(port, "PUT", "/bench"), PATIENCE)
+        if code != "log":
+            command = [bench.options.program, "storage", "set", "bench", code]
+            command += ["--node", f"{HOST}:{system.ports[0]}"]
+            subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
         wait_until("an object", lambda: succeeds(port, "PUT", "/bench/first", first), PATIENCE)
         figures = timed("written", lambda path: succeeds(port, "PUT", path, content))
         figures |= timed("read", lambda path: succeeds(port, "GET", path, b"", len(content)))
@@ -113,27 +120,34 @@ def transfer(bench: Bench, system: System, port: int) -> Figures:
         # wrk ends with uploads under way. After that, MinIO refuses some of the reads.
         for method in ("GET", "PUT"):
             figures |= small_objects(bench, system, port, method)
-    bench.raw.append(dict(figures, system=system.name, mode="objects"))
+    bench.raw.append(dict(figures, system=system.name, mode="objects", code=code))
     return figures
 
 
 def objects(bench: Bench) -> None:
-    def of_asterias() -> Figures:
+    def of_asterias(code: str = "log") -> Figures:
         cluster, port = bench.asterias(NODES), free_port_base(NODES)
         cluster.command += f" --s3-port {port}"
-        return transfer(bench, cluster, port)
+        return transfer(bench, cluster, port, code)
 
     def of_minio() -> Figures:
         minio = bench.make(Minio)
         return transfer(bench, minio, minio.base)
 
-    a, b = bench.alternate(of_asterias, of_minio)
+    others = (functools.partial(of_asterias, code) for code in CODES)
+    a, b, *coded = bench.alternate(of_asterias, of_minio, *others)
     for name in ("written", "read"):
         bench.table.compare(f"MiB/s {name} over S3 in objects of {OBJECT_MIB} MiB", a, b, name)
         bench.table.compare("  CPU ms for each MiB on a node", a, b, f"{name}_cpu_ms", "{:.1f}")
         if name == "written":
             what = f"  writes of each byte on a node (aim {WRITES_AIM})"
             bench.table.compare(what, a, b, "written_writes", "{:.2f}")
+        for code, c in zip(CODES, coded):
+            bench.table.compare(f"MiB/s {name} with the code {code}", c, b, name)
+            bench.table.compare("  CPU ms for each MiB on a node", c, b, f"{name}_cpu_ms", "{:.1f}")
+            if name == "written":
+                what = "  writes of each byte on a node"
+                bench.table.compare(what, c, b, "written_writes", "{:.2f}")
     for method in ("PUT", "GET"):
         what = f"{method}/s over S3 of {SMALL_BYTES // 1024} KiB, {SMALL_CLIENTS} clients"
         bench.table.compare(what, a, b, method)

@@ -42,6 +42,7 @@ HEAVY = {
     "lz4frame.h": {"proto/records"},
     "snappy-c.h": {"proto/records"},
     "re2/": {"proto/regex"},
+    "isa-l/": {"service/fragment"},
     "nlohmann/": {"facet/json"},
     "xxhash.h": {"wire/xxh3"},
     "lua5.1/": {"facet/lua"},

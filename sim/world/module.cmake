@@ -6,4 +6,4 @@ module(COLD
             service/node/identity service/node/shard service/cluster service/node edge/shared
             core/restore core/site core/stream facet/all service/backup service/restore
             service/site wire/admin edge/http edge/site edge/all edge/file sim/check sim/scenario
-            proto/zookeeper)
+            service/fragment proto/zookeeper)

@@ -63,6 +63,7 @@ struct Sizes {
     Duration balance_after = seconds(30), replace_after = seconds(15 * 60);
     // These settings are for the stream of changes (sim/world/stream).
     Duration moment_interval = seconds(1);
+    bool has_fragments = false;
     uint64_t stream_retained_bytes = 64 * 1024 * 1024;
     std::shared_ptr<FaultyStore> store;  // null: the nodes have none
     backup::Pace backup_pace{};

@@ -19,6 +19,7 @@
 #include "service/cluster/membership/replica_change.h"
 #include "service/replica/apply/state.h"
 #include "service/site/driver.h"
+#include "sim/world/files/fragment_audit.h"
 #include "sim/world/programs.h"
 #include "sim/world/stream/store_trial.h"
 #include "sim/world/talkers/registrar.h"
@@ -132,6 +133,12 @@ node::Options RaftProcess::options() const {
     o.moment_interval = sizes.moment_interval;
     o.stream_retained_bytes_max = sizes.stream_retained_bytes;
     o.stores = stores_.get();
+    if (sizes.has_fragments) {
+        o.disks = kSimDisks;
+        o.striped_bytes_min = 8192;
+        o.sweep_interval = seconds(3);
+        o.repair.mode = "on";
+    }
     return o;
 }
 
@@ -181,6 +188,7 @@ void RaftProcess::open_door(size_t i) {
     about.messages = &member.messages();
     about.feed = &member.feed().channel();
     about.names = &node_->names(ShardId(i));
+    about.fragments = &node_->fragments();
     gateways_[i] = std::make_unique<edge::Gateway>(member.shard(), node_->strategy(ShardId(i)),
                                                    std::move(about), options, registry_, log_);
     // A door that no client uses takes any free port, or stays closed.

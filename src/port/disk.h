@@ -62,6 +62,12 @@ constexpr uint64_t default_reserve(uint64_t total) {
     return total / 10 < (uint64_t{1} << 30) ? total / 10 : uint64_t{1} << 30;
 }
 
+class Volume;
+struct VolumePlace {
+    std::string root;
+    std::string node_directory;  // on the same device, long writes yield to the journal's syncs
+};
+
 class Disk {
 public:
     virtual ~Disk() = default;
@@ -82,6 +88,8 @@ public:
     // Makes the file if it is missing. Does not wait. Errors: Conflict when another process holds
     // it or the file may not be opened; the text says which.
     virtual Result<std::unique_ptr<FileLock>> lock(std::string path) = 0;
+    // See port/volume.h. Touches no file. This disk outlives the result.
+    virtual std::unique_ptr<Volume> volume(const VolumePlace& place);
 };
 
 // The whole of a small file (Errc::NotFound if it is not there), and its durable replacement by

@@ -14,6 +14,8 @@ import signal
 import sys
 
 import pytest
+import requests
+from botocore.handlers import BUILTIN_HANDLERS
 
 PART = pathlib.Path(os.environ["TEST_PART"])
 PLAN = json.loads((PART / "plan").read_text())
@@ -80,6 +82,18 @@ def reuse_clients(suite):
 
     for name in ("get_client", "get_alt_client", "get_tenant_client", "get_iam_client"):
         setattr(suite, name, reusing(getattr(suite, name)))
+
+
+def set_code(http_response, context, **_):
+    if http_response.status_code == 200:
+        operator = json.loads((PART / "operator").read_text())
+        query = {"op": "set", "bucket": context["input_params"]["Bucket"], "code": PLAN["code"]}
+        url, login = operator["url"] + "/v1/storage", ("root", operator["password"])
+        requests.post(url, params=query, auth=login, timeout=SECONDS_MAX).raise_for_status()
+
+
+if PLAN["code"]:
+    BUILTIN_HANDLERS.append(("after-call.s3.CreateBucket", set_code))
 
 
 def pytest_runtestloop(session):

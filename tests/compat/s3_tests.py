@@ -9,6 +9,7 @@ boto3 than Debian has, so micromamba installs one from conda-forge.
   only=REGEX     only the tests whose name matches
   only=again     only the tests that failed in the last run, and that s3-tests.txt does not explain
   nodes=N        the size of the cluster (3)
+  code=CODE      give each new bucket this code, such as 2+1
   jobs=N         so many tests run at a time, beside those that mostly sleep (4)
 
 The outcomes and tracebacks go to build/compat/s3-tests-STORE. The exit code is 1 if a test fails
@@ -33,7 +34,7 @@ import _sandbox
 from _cluster import ROOT
 from _s3 import ISOLATION
 from _table import Table, Unknown, record
-from _users import add_user
+from _users import add_user, password_of
 from conda import installed_prefix
 from soak import stores
 
@@ -84,7 +85,10 @@ def asterias(folder, nodes):
         tls = dataclasses.replace(plain, ca=pathlib.Path(cluster.directory, "ca.crt"))
         write_settings(folder / "plain.conf", plain, keys, ("root", "root"))
         write_settings(folder / "tls.conf", tls, keys, ("root", "root"))
+        operator = {"url": "https://%s:%d" % cluster.nodes[0].http, "password": password_of("root")}
+        (folder / "operator").write_text(json.dumps(operator))
         yield tls.ca
+        print(cluster.nodes[0].metric("asterias_file_striped_chunks_total"), "chunks had a code")
 
 
 @contextlib.contextmanager
@@ -160,6 +164,7 @@ def line_of(outcome):
 
 def options(arguments):
     found = {"s3-tests": "", "against": "asterias", "only": "", "nodes": "3", "jobs": "4"}
+    found["code"] = ""
     for name, _, value in (argument.partition("=") for argument in arguments):
         if name not in found:
             sys.exit(__doc__)
@@ -188,7 +193,7 @@ def main():
         names = [re.escape(one["test"]) for one in unexplained(table, outcomes(folder))]
         only = f"^({'|'.join(names)})$"
     (folder / "seen").unlink(missing_ok=True)
-    plan = {"total": TOTAL, "only": only, "jobs": int(found["jobs"])}
+    plan = {"total": TOTAL, "only": only, "jobs": int(found["jobs"]), "code": found["code"]}
     (folder / "plan").write_text(json.dumps(plan))
     with (asterias if is_ours else minio)(folder, int(found["nodes"])) as ca:
         run_suite(python, found["s3-tests"], folder, ca)
@@ -200,7 +205,7 @@ def main():
     row = "s3-tests" if is_ours else "s3-tests against MinIO"
     failed = unexplained(table, seen) if is_ours else []
     print(*map(line_of, failed), f"{row}: {passed} of {len(seen)} passed; see {folder}", sep="")
-    if len(seen) == TOTAL and found["nodes"] == "3":
+    if len(seen) == TOTAL and found["nodes"] == "3" and not found["code"]:
         record(PAGE, row, passed, TOTAL)
         if is_ours:
             record_groups(PAGE, table, seen)

@@ -87,7 +87,7 @@ case "$1" in
         fi ;;
     init) ! names --secure "$@" || flags=(--http-port %(http)s --peer-port %(peer)s) ;;
     why | status | node | verify) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
-    replica | keyspace)
+    replica | keyspace | storage)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
     backup)
         [[ " schedule now status " != *" $2 "* ]] || names --node "$@" ||

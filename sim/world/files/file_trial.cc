@@ -6,6 +6,7 @@
 #include "edge/file/download.h"
 #include "edge/file/upload.h"
 #include "facet/chunk/calls.h"
+#include "facet/file/codes.h"
 #include "facet/file/lifecycle/rules.h"
 #include "facet/queue/groups/places.h"
 #include "sim/world/stream/restored.h"
@@ -125,7 +126,7 @@ port::Task<> VersionClients::put(edge::Files& files) {
         lock.retention = {file::RetentionMode::Governance,
                           (stored.locked_until + true_offset_) / milliseconds(1)};
     }
-    edge::Upload upload(files, edge::DataKey());
+    edge::Upload upload(files, edge::DataKey(), 0, kVersionedBucket);
     const auto sent = co_await upload.write(stored.content);
     if (!sent) co_return reports_.failure(sent.error());
     const auto written = co_await upload.finish(commit);
@@ -294,6 +295,8 @@ port::Task<> FileTrial::found(edge::Files& files) {
     const auto made = co_await files.ask(file::MakeBucket{kSimBucket});
     if (!made) note(made.error());
     const auto set = co_await files.ask(file::SetArrivals{kSimBucket, {"in/", kArrivalQueue}});
+    const file::SetCode coded{kSimBucket, {2, 1}};
+    if (has_fragments() && !co_await files.ask(coded)) co_return;
     if (set) has_succeeded_ = co_await versions_.make_bucket(files);
 }
 
@@ -304,6 +307,43 @@ void FileTrial::step() {
         &FileTrial::get,  &FileTrial::get};
     launch(kMenu[prng_.below(std::size(kMenu))]);
     launch(&FileTrial::use_versions);
+    if (has_fragments()) disturb_fragments();
+}
+
+void FileTrial::disturb_fragments() {
+    static constexpr const char* kSettings[] = {kSimDisks, "disk-a", "disk-b"};
+    const auto& process = cluster_.process(any_running());
+    process->use_node([this, number = prng_.below(kv::kBulkGroupsLeast)](node::Node& node) {
+        return audit_.check(node, number);
+    });
+    const uint64_t kind = prng_.below(100);
+    if (kind < std::size(kSettings))
+        process->use_node(
+            [kind](node::Node& node) { return FragmentAudit::set_disks(node, kSettings[kind]); });
+    else if (kind < 6)
+        launch(&FileTrial::change_code);
+    else if (kind == 6 && world_.roster == "fixed")
+        audit_.wipe_disk();
+}
+
+port::Task<> FileTrial::change_code(edge::Files& files) {
+    static constexpr chunk::Code kCodes[] = {{}, chunk::kWholeCopies, {2, 1}, {2, 1}, {3, 2}};
+    const file::SetCode call{prng_.below(2) == 0 ? kSimBucket : kVersionedBucket,
+                             kCodes[prng_.below(std::size(kCodes))]};
+    if (const auto set = co_await files.ask(call); !set) note(set.error());
+}
+
+std::string FileTrial::await_repairs() {
+    for (const uint32_t machine : running())
+        cluster_.process(machine)->use_node(
+            [](node::Node& node) { return FragmentAudit::set_disks(node, kSimDisks); });
+    return within(world_.liveness, [this] {
+        if (!running().empty())
+            cluster_.process(any_running())->use_node([this](node::Node& node) {
+                return FragmentAudit::await_repairs(node, is_repaired_);
+            });
+        return is_repaired_ ? "" : "fragments are not rebuilt or converted";
+    });
 }
 
 std::string FileTrial::any_key(std::string_view folder) {
@@ -342,7 +382,7 @@ void FileTrial::note(const file::Failure& failure) {
 port::Task<> FileTrial::put(edge::Files& files) {
     const size_t place = begin_write(true);
     const FileLedger::Write write = ledger_.writes[place];
-    edge::Upload upload(files, edge::DataKey());
+    edge::Upload upload(files, edge::DataKey(), 0, kSimBucket);
     const auto written = co_await upload.write(contents_[write.etag]);
     if (!written) co_return end_write(place, written);
     end_write(place, co_await upload.finish(file::Commit{{kSimBucket, write.key}, write.etag}));
@@ -359,7 +399,7 @@ port::Task<> FileTrial::put_in_parts(edge::Files& files) {
     const size_t cut = prng_.below(content.size() + 1);
     // Part 1 is sent twice, so the second upload replaces the first.
     for (const uint32_t number : {1u, 2u, 1u}) {
-        edge::Upload upload(files, edge::DataKey());
+        edge::Upload upload(files, edge::DataKey(), 0, kSimBucket);
         const auto written =
             co_await upload.write(number == 1 ? content.slice(0, cut) : content.suffix(cut));
         if (!written) co_return note(written.error());
@@ -374,7 +414,7 @@ port::Task<> FileTrial::put_in_parts(edge::Files& files) {
 // Abandons an upload while its chunk is still being sent.
 port::Task<> FileTrial::abandon(edge::Files& files) {
     if (prng_.below(8) != 0) co_return;
-    edge::Upload upload(files, edge::DataKey());
+    edge::Upload upload(files, edge::DataKey(), 0, kSimBucket);
     if (co_await upload.write(Bytes::copy(std::string(chunk::kChunkBytes, 'a'))))
         count("files.abandoned");
 }
@@ -497,13 +537,21 @@ std::string FileTrial::leftovers() {
     for (const kv::Reply& reply : *replies)
         if (const uint64_t left = members::decode<chunk::Usage>(reply.text).value().chunks)
             breach("a group keeps " + std::to_string(left) + " chunks that belong to no file");
-    return {};
+    if (!has_fragments()) return {};
+    return within(world_.liveness, [this]() -> std::string {
+        for (const uint32_t machine : running())
+            if (const std::string left = audit_.any_fragment_on(machine); !left.empty())
+                return "the fragment " + left + " is never freed";
+        return {};
+    });
 }
 
 std::string FileTrial::conclude() {
     const auto busy = [this] { return is_idle() ? "" : "a request on files never ends"; };
     if (std::string missing = within(world_.liveness, busy); !missing.empty()) return missing;
     if (!succeeds(&FileTrial::await_expiry)) return "lifecycle rules leave versions that are due";
+    if (std::string missing = has_fragments() ? await_repairs() : ""; !missing.empty())
+        return missing;
     if (!succeeds(&FileTrial::read_everything))
         return "the files cannot be read, or garbage or arrivals stay";
     const std::string missing = judge_arrivals();

@@ -5,6 +5,7 @@
 // 2. When all files are deleted at the end, no record and no chunk is left.
 // 3. A restored moment has each of its objects with all chunks, and counts as a read of them.
 // A second bucket has versions, locks and lifecycle rules (VersionClients).
+// With `trial=fragments`, the codes of the buckets and the disks change too (FragmentAudit).
 #pragma once
 
 #include <cstdint>
@@ -20,6 +21,7 @@
 #include "facet/file/versions.h"
 #include "port/task.h"
 #include "sim/world/cluster.h"
+#include "sim/world/files/fragment_audit.h"
 #include "sim/world/modes/trial.h"
 
 namespace asterias::sim {
@@ -130,6 +132,7 @@ private:
     port::Task<> put_in_parts(edge::Files& files);
     port::Task<> abandon(edge::Files& files);
     port::Task<> copy(edge::Files& files);
+    port::Task<> change_code(edge::Files& files);
     port::Task<> take_away(edge::Files& files);
     port::Task<> get(edge::Files& files);
     port::Task<> use_versions(edge::Files& files) { return versions_.act(files); }
@@ -140,6 +143,9 @@ private:
     port::Task<bool> read(edge::Files& files, std::string key, bool is_whole);
     std::string judge_arrivals();
     std::string leftovers();
+    bool has_fragments() const { return world_.trial == "fragments"; }
+    void disturb_fragments();
+    std::string await_repairs();
 
     std::string any_key(std::string_view folder);
     // Adds a write to the ledger, and returns its index.
@@ -150,9 +156,10 @@ private:
 
     FileLedger ledger_;
     VersionClients versions_;
+    FragmentAudit audit_{cluster_, [this](std::string text) { breach(std::move(text)); }};
     std::map<std::string, Bytes> contents_;                   // by ETag
     std::map<std::pair<uint32_t, uint64_t>, uint64_t> busy_;  // by machine and boot
-    bool has_succeeded_ = false;
+    bool has_succeeded_ = false, is_repaired_ = false;
 };
 
 }  // namespace asterias::sim

@@ -388,7 +388,8 @@ std::unique_ptr<Trial> Trial::make(Cluster& cluster, const WorldSpec& world) {
     if (world.trial == "bounded") return std::make_unique<BoundedTrial>(cluster, world);
     if (world.trial == "sync") return std::make_unique<SyncTrial>(cluster, world);
     if (world.trial == "async") return std::make_unique<AsyncTrial>(cluster, world);
-    if (world.trial == "files") return std::make_unique<FileTrial>(cluster, world);
+    if (world.trial == "files" || world.trial == "fragments")
+        return std::make_unique<FileTrial>(cluster, world);
     return nullptr;
 }
 

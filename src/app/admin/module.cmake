@@ -4,5 +4,5 @@ module(COLD
             proto/resp runtime/epoll service/node/identity
             service/backup service/cluster service/site
             client/console client client/tls app/config facet/rights
-            proto/http edge/shared
+            proto/http edge/shared service/fragment
        HEAVY fmt::fmt)

@@ -41,7 +41,8 @@ AdminReply answer_recover(const AdminTarget& target, const Arguments& arguments)
     const auto stopped = CO_TRY(listed_nodes(arguments.text("stopped")));
     const node::RecoveryOrder order{.dry_run = arguments.op() != "apply",
                                     .stopped = stopped,
-                                    .empty = listed_words(arguments.text("empty"))};
+                                    .empty = listed_words(arguments.text("empty")),
+                                    .may_lose_files = arguments.flag("lose_files")};
     co_return json_or_error(co_await target.cluster.recoverer().recover(order));
 }
 
@@ -80,6 +81,7 @@ std::string plan_text(const Recovery& plan) {
     std::string text = "Nodes that answer: " + with_commas(plan.survivors) +
                        ". Nodes that do not: " + with_commas(plan.lost) + ".\n" +
                        table_text(table) + stopped_copies_text(plan);
+    if (plan.files_at_risk) text += *plan.files_at_risk + ".\n";
     if (plan.finalizes_upgrade)
         text += "This also finalizes the upgrade: the earlier version cannot be started again.\n";
     return text;
@@ -229,7 +231,10 @@ AdminCommand recover_command() {
                           "as 2,3"},
                  {.name = "empty",
                   .help = "Keyspaces that continue empty if no replica survives, separated by "
-                          "commas"}},
+                          "commas"},
+                 {.name = "lose_files",
+                  .type = Parameter::Type::Flag,
+                  .help = "Continue although files of buckets with a code may be lost"}},
             .operations = {
                 {.parameters = {dry_run,
                                 timeout_parameter(

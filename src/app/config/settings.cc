@@ -22,6 +22,7 @@
 #include "proto/oidc/oidc.h"
 #include "proto/trace/otlp.h"
 #include "runtime/epoll/tls/join_token.h"
+#include "wire/text.h"
 
 namespace asterias::config {
 namespace {
@@ -68,6 +69,20 @@ Result<std::string> checked_trace_ratio(std::string_view text) {
 Result<std::string> checked_networks(std::string_view text) {
     TRY(names::Networks::parse(text, false));
     return std::string(text.empty() ? "none" : text);
+}
+
+Result<std::string> checked_disks(std::string_view text) {
+    std::string all;
+    for (const std::string_view part : wire::split(text, ",")) {
+        std::string_view path = wire::strip(part);
+        while (path.ends_with('/'))
+            path.remove_suffix(1);
+        if (!path.starts_with('/'))
+            return fail(Errc::InvalidArgument,
+                        "takes absolute paths, such as /mnt/a/asterias,/mnt/b/asterias");
+        all.append(all.empty() ? "" : ",").append(path);
+    }
+    return all;
 }
 
 Result<std::string> checked_listeners(std::string_view text) {
@@ -154,6 +169,7 @@ Result<std::string> checked_election_timeout(std::string_view text) {
 #define AT(member) +[](Settings& s) -> auto& { return s.member; }
 const Row kRows[] = {
     {"Node", "data", Kind::Text, 0, 0, "", kStart, "Data directory of the node", AT(data)},
+    {"Node", "disks", Kind::Text, 0, 0, "", kLive, "Directories for the large files of buckets with a code, one on each disk and separated by commas; by default, the data directory. A directory that leaves the list is drained", AT(node.disks), checked_disks},
     {"Node", "host", Kind::Text, 0, 0, "", kStart, "Address on which the node listens, and at which clients and other nodes reach it; 0.0.0.0 means all IPv4 addresses and :: all addresses, and both need advertise; with 127.0.0.1 or 0.0.0.0, the node also listens on ::1", AT(host)},
     {"Node", "resp-port", Kind::Number, 0, 65535, "", kStart, "Port for the Redis protocol", AT(resp_port)},
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and operator commands", AT(http_port)},

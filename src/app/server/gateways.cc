@@ -26,6 +26,7 @@
 #include "service/site/driver.h"
 #include "service/stream/local_source.h"
 #include "tool/sql/program.h"
+#include "wire/text.h"
 
 namespace asterias::app {
 namespace {
@@ -72,16 +73,18 @@ edge_job::Options job_options(const config::Settings& settings, const std::strin
     if (!options.is_on) return options;
     if (options.memory_bytes == 0) options.memory_bytes = memory_allowed() / 2;
     options.host = address_for_programs(settings);
+    std::vector<std::string> hidden = wire::split_words(settings.node.disks, ",");
+    hidden.insert(hidden.end(), {settings.data, settings_file, settings.tls_key, settings.aclfile,
+                                 settings.audit_file, settings.access_log, settings.master_key_file,
+                                 settings.apply});
     options.launcher = std::make_shared<KeeperReplacer>(sandbox::make_launcher(
         shard,
         {.user = options.user,
          .nice = options.nice,
          .directories = settings.data + "/programs",
          .allowed = edge_job::read_paths(options.paths).value(),
-         .hidden = {settings.data, settings_file, settings.tls_key, settings.aclfile,
-                    settings.audit_file, settings.access_log, settings.master_key_file,
-                    settings.apply},
-         .marks = {"identity/lock", "asterias-backups"},
+         .hidden = std::move(hidden),
+         .marks = {"identity/lock", "asterias-backups", "asterias-fragments"},
          .published = settings.tls_cert.empty() ? KeyFiles(settings.data).public_folder() : "",
          .first_port = settings.jobs_first_port,
          .port_count = settings.jobs_port_count}));
@@ -307,6 +310,7 @@ edge::About Gateways::about(ShardId shard) {
     about.messages = &member.messages();
     about.feed = &member.feed().channel();
     about.names = &node.names(shard);
+    about.fragments = &node.fragments();
     // A node of the first release cannot read a command with a trace.
     about.carries_traces = [&member] {
         return member.known_catalogue()->level >= kv::Level::Collections;

@@ -153,7 +153,8 @@ public:
                 rocks = engine::for_bulk(std::move(rocks));
                 rocks.block_cache_bytes = std::min(rocks.block_cache_bytes, shares.bulk_cache);
                 rocks.packs = {.stream_of = kv::pack_stream_of,
-                               .writers = static_cast<uint32_t>(runtime_.shard_count())};
+                               .writers = static_cast<uint32_t>(runtime_.shard_count()),
+                               .may_replace = kv::replaces_chunk};
             }
             if (wanted == node::EngineWanted::Bulk) return engine::open_rocks(rocks);
             runtime_.unwatched(ShardId(0), [&] { opened = engine::open_rocks(rocks); });
@@ -256,6 +257,7 @@ private:
     void tune_node() {
         node_->tune(running_.settings.node.balance);
         node_->set_networks(running_.settings.node);
+        node_->set_disks(running_.settings.node.disks);
     }
     // An operator who salvages wants the directory as it is.
     node::RepairOptions take_repair_options() {

@@ -181,13 +181,14 @@ enum class Section : uint8_t {
     Scrub = 5,
     Era = 6,
     // The following need kv::Level::Packs.
-    Stream = 7,    // the schedule of backups
-    Site = 8,      // the role of this cluster, and its other site
-    Timeline = 9,  // the timeline and the readers of the stream (core/stream/readers.h)
-    Pause = 10,    // of a restored cluster (pause.h); needs kv::Level::Histories
-    PassKey = 11,  // seals sessions and temporary keys; needs kv::Level::Histories
+    Stream = 7,      // the schedule of backups
+    Site = 8,        // the role of this cluster, and its other site
+    Timeline = 9,    // the timeline and the readers of the stream (core/stream/readers.h)
+    Pause = 10,      // of a restored cluster (pause.h); needs kv::Level::Histories
+    PassKey = 11,    // seals sessions and temporary keys; needs kv::Level::Histories
+    Fragments = 12,  // of files (fragments.h); needs kv::Level::Histories
 };
-inline constexpr Section kLastSection = Section::PassKey;
+inline constexpr Section kLastSection = Section::Fragments;
 
 struct Catalogue {
     uint64_t generation = 1;

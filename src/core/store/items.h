@@ -72,6 +72,12 @@ enum class CutStep : uint8_t {
 // Level::Packs, and take and reply like ViewStep::Read. Only gateways send them.
 enum class RdbStep : uint8_t { Keys = 7, Functions = 8 };
 
+// Replies the number of open views. It needs Level::Histories, and only nodes send it.
+enum class NodeStep : uint8_t { CountViews = 9 };
+// A reply to ViewStep::Read has this many items if it has stripes in the place of chunks. The
+// gateway must fill them in (service/execute/fragments.h).
+inline constexpr size_t kItemsOfStripedRead = 6;
+
 template <typename Step>
 bool is_backup_step(const CommandView& command, Step step) {
     return command.op == Op::Backup && command.number == static_cast<int64_t>(step);

@@ -361,7 +361,7 @@ std::string FileSteps::key_after() const {
 }
 
 void FileSteps::write_value(DataKey key, std::function<void()> commit) {
-    upload_.emplace(files_, std::move(key), client_.user.application())
+    upload_.emplace(files_, std::move(key), client_.user.application(), request_.path.bucket)
         .write(request_.value)
         .then(then([commit](file::Nothing) { commit(); }));
 }
@@ -390,7 +390,7 @@ void FileSteps::copy() {
             copy_.attributes.tags = source.attributes.tags;
             copy_.cause = file::EventKind::Copy;
             download_.emplace(files_, source, Download::Range(), "", client_.user.application());
-            upload_.emplace(files_, key, client_.user.application());
+            upload_.emplace(files_, key, client_.user.application(), request_.target.bucket);
             copy_on();
         }));
     }));

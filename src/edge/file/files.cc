@@ -8,9 +8,11 @@
 #include "edge/shared/gateway.h"
 #include "edge/topic/topics.h"
 #include "facet/chunk/calls.h"
+#include "facet/chunk/stripe.h"
 #include "facet/queue/api.h"
 #include "facet/queue/request_batch.h"
 #include "facet/rights/check.h"
+#include "service/execute/fragments.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge {
@@ -183,6 +185,7 @@ void Files::attempt(std::unique_ptr<Sending> sending) {
                              {},
                              gateway.options.command_timeout,
                              execute::StreamId(kFirstFileStream + ++streams_)};
+    const chunk::Code code = sending->transfer.code;
     auto done = [self = anchor_.weak(), own = std::move(sending), bytes,
                  began = gateway.now()](execute::Outcome outcome) mutable {
         if (!self.get()) return;
@@ -190,13 +193,36 @@ void Files::attempt(std::unique_ptr<Sending> sending) {
         // The calls on objects wait behind no chunks, so they show the distance to the other nodes.
         if (own->command.facet == kv::Facet::Files && outcome.reply.kind == kv::Reply::Kind::Bulk)
             self.get()->round_trip_.note(self.get()->gateway_.now() - began, true);
-        self.get()->on_reply(std::move(own), std::move(outcome.reply));
+        self.get()->on_outcome(std::move(own), std::move(outcome.reply));
     };
+    if (execute::Fragments* const fragments = gateway.about.fragments;
+        fragments && !code.is_log() &&
+        request.command.values.back().size() >=
+            fragments->chunk_bytes_min() + chunk::kChecksumBytes)
+        return fragments->put(
+            shard(), std::move(request.command), code,
+            [then = std::move(done)](kv::Reply reply) mutable { then({std::move(reply), {}}); });
     // Events go to the group of their queue.
     Feature* queues = gateway.feature_of(resp::command_spec(resp::CommandId::QueuePut));
     if (queues && queues->intercepts(request))
         return queues->intercept(std::move(request), std::move(done));
     gateway.strategy.execute(std::move(request), std::move(done));
+}
+
+void Files::on_outcome(std::unique_ptr<Sending> sending, kv::Reply reply) {
+    execute::Fragments* const fragments = gateway_.about.fragments;
+    const auto is_call = [&](chunk::Call call) {
+        return fragments && kv::is_chunks(sending->command.facet) &&
+               sending->command.number == std::to_underlying(call);
+    };
+    if (is_call(chunk::Call::Drop)) fragments->note_drop(shard(), sending->command);
+    if (!is_call(chunk::Call::Get) || !chunk::has_stripe(reply))
+        return on_reply(std::move(sending), std::move(reply));
+    kv::Command get = sending->command;
+    fragments->fill(shard(), std::move(get), std::move(reply),
+                    [self = anchor_.weak(), own = std::move(sending)](kv::Reply whole) mutable {
+                        if (self.get()) self.get()->on_reply(std::move(own), std::move(whole));
+                    });
 }
 
 void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {

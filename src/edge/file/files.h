@@ -20,6 +20,7 @@
 #include "edge/file/settings.h"
 #include "edge/shared/context.h"
 #include "edge/shared/lifetime.h"
+#include "facet/chunk/code.h"
 #include "facet/file/calls.h"
 #include "port/co_try.h"
 
@@ -123,6 +124,7 @@ public:
         uint16_t application = 0;  // User::application; the applications take turns
         // If this returns false before the command is sent, it is dropped without a reply.
         std::move_only_function<bool()> is_wanted;
+        chunk::Code code{};  // of a chunk that is written
     };
     // Writes or reads a chunk with Manner::Patient, but waits while many bytes are under way.
     void send_chunk(kv::Command command, Transfer transfer, Replied replied);
@@ -150,6 +152,7 @@ private:
     };
     void read_settings(const std::string& bucket, Pending<BucketSettings>::Done done);
     void attempt(std::unique_ptr<Sending> sending);
+    void on_outcome(std::unique_ptr<Sending> sending, kv::Reply reply);
     void on_reply(std::unique_ptr<Sending> sending, kv::Reply reply);
     void send_waiting(Lane& lane);
 

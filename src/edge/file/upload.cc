@@ -28,8 +28,11 @@ public:
     enum class Goal : uint8_t { Room, Object, Part };
     using Done = Pending<file::Nothing>::Done;
 
-    Stream(Files& files, DataKey key, uint16_t application)
-        : files_(files), key_(std::move(key)), application_(application) {
+    Stream(Files& files, DataKey key, uint16_t application, std::string bucket)
+        : files_(files),
+          key_(std::move(key)),
+          application_(application),
+          bucket_(std::move(bucket)) {
         files_.figures.uploads.add(1);
     }
     Stream(const Stream&) = delete;
@@ -68,6 +71,8 @@ private:
     Files& files_;
     const DataKey key_;
     const uint16_t application_;
+    const std::string bucket_;
+    chunk::Code code_;
     size_t& of_application_ = files_.uploading_bytes[application_];
     Bytes piece_;  // the rest of the last piece, for which the buffer has no room
     BytesBuilder buffer_;
@@ -141,7 +146,7 @@ void Upload::Stream::advance() {
 // Opens a blob. If the reply is lost, the unused blob is deleted when its lease expires.
 void Upload::Stream::open() {
     if (std::exchange(is_opening_, true)) return;
-    const file::OpenBlob call{files_.group_count()};
+    const file::OpenBlob call{files_.group_count(), bucket_};
     files_.send(Files::with_premise(file::command_of(call), premise), Files::Manner::Patient,
                 [self = anchor_.weak(), &files = files_](const kv::Reply& reply) {
                     const auto opened = file::read<file::Opened>(reply);
@@ -154,6 +159,7 @@ void Upload::Stream::open() {
                     }
                     if (opened) {
                         stream->blob_ = opened->blob;
+                        stream->code_ = opened->code;
                         stream->groups_ = opened->striping.groups_of(opened->blob);
                         stream->renewal_.start(kBlobRenewal, [stream] { stream->renew(); });
                     } else {
@@ -198,7 +204,7 @@ void Upload::Stream::seal_chunk() {
 void Upload::Stream::send_chunk(chunk::ChunkAddress place, size_t bytes, Bytes sealed) {
     files_.send_chunk(
         chunk::put(place, std::move(sealed)),
-        {bytes, application_, [self = anchor_.weak()] { return self.get() != nullptr; }},
+        {bytes, application_, [self = anchor_.weak()] { return self.get() != nullptr; }, code_},
         [self = anchor_.weak(), bytes](const kv::Reply& reply) {
             Stream* stream = self.get();
             if (!stream) return;
@@ -224,8 +230,8 @@ void Upload::Stream::commit(const Question& question,
                 });
 }
 
-Upload::Upload(Files& files, DataKey key, uint16_t application)
-    : stream_(std::make_unique<Stream>(files, std::move(key), application)) {}
+Upload::Upload(Files& files, DataKey key, uint16_t application, std::string bucket)
+    : stream_(std::make_unique<Stream>(files, std::move(key), application, std::move(bucket))) {}
 
 Upload::~Upload() = default;
 

@@ -19,8 +19,9 @@ namespace asterias::edge {
 
 class Upload {
 public:
-    // `application` is that of the user, for its turn in Files::send().
-    Upload(Files& files, DataKey key, uint16_t application = 0);
+    // `application` is that of the user, for its turn in Files::send(). Large chunks get the code
+    // of `bucket`.
+    Upload(Files& files, DataKey key, uint16_t application = 0, std::string bucket = {});
     Upload(const Upload&) = delete;
     ~Upload();
 

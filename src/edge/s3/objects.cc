@@ -59,7 +59,7 @@ port::Task<Checked<Copied>> rewrite(S3Call& call, const Source& source, Target t
     for (const file::Header& old : checksum_headers(commit.headers))
         std::erase(commit.headers, old);
     CO_TRY(call.expect_bucket());
-    edge::Upload upload(call.files, target.key, call.application());
+    edge::Upload upload(call.files, target.key, call.application(), call.path().bucket);
     const s3::Range whole{0, source.object.entry.bytes};
     const auto summary = CO_TRY(co_await pass_on(call, source, whole, algorithm, upload));
     commit.etag = target.etag_of(summary.md5);
@@ -124,7 +124,7 @@ Served put_object(S3Call& call) {
     s3::Payload payload = CO_TRY(call.payload());
     CO_TRY(call.expect_bucket());
     const Target target = CO_TRY(new_target(call));
-    edge::Upload upload(call.files, target.key, call.application());
+    edge::Upload upload(call.files, target.key, call.application(), call.path().bucket);
     const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));
     commit.etag = target.etag_of(summary.md5);
     http::Pairs fields{{"ETag", in_quotes(commit.etag)}};

@@ -17,6 +17,9 @@
 #include "service/execute/execute.h"
 #include "service/pubsub/messages.h"
 
+namespace asterias::execute {
+class Fragments;
+}  // namespace asterias::execute
 namespace asterias::feed {
 class Channel;
 }  // namespace asterias::feed
@@ -124,6 +127,7 @@ struct About {
     pubsub::Messages* messages = nullptr;      // of this shard; null: none are carried
     feed::Channel* feed = nullptr;             // of this shard; null: no changes are reported
     names::View* names = nullptr;              // of this shard; null: there are no services
+    execute::Fragments* fragments = nullptr;   // if null, all chunks pass through the log
     // The place of a cursor that another gateway gave, wherever that is. `found` is called once, on
     // this shard, never inside. Errors: NotFound (it is lost), Unavailable. Empty: nobody knows.
     using Found = std::move_only_function<void(Result<Cursors::Place>)>;

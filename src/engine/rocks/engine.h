@@ -29,6 +29,8 @@ struct PackRule {
     std::function<std::string_view(std::string_view key)> stream_of{};
     size_t value_bytes_min = 1024;
     uint32_t writers = 1;  // threads
+    // Returns true for a small value that may replace a packed one, whose space is then freed soon.
+    bool (*may_replace)(std::string_view key, const Bytes& value) = nullptr;
 };
 
 // Memory: at most write_buffer_bytes * write_buffers_max + block_cache_bytes, and about 20 KiB per

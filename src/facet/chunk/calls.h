@@ -2,7 +2,7 @@
 // (docs/internals/adr/0050-files.md). Protocols use edge::Upload and edge::Download instead.
 // 1. A blob is cut into chunks of kChunkBytes, of which only the last may be shorter. An
 //    encrypted chunk is longer than its share of the blob (facet/file/envelope.h).
-// 2. A chunk is written once. A repeated Put changes nothing.
+// 2. The content of a chunk is written once. A repeated Put changes nothing.
 // 3. After a blob's Drop, the group accepts no more chunks of that blob.
 // Threading: pure functions.
 #pragma once

@@ -1,19 +1,14 @@
 // The calls that the leader of a group of chunks evaluates (docs/internals/formats/files.md). Each
 // chunk has a small entry with its size, so only a Get reads a chunk itself.
-#include "base/big_endian.h"
 #include "core/collection/facet_store.h"
 #include "core/store/lease.h"
 #include "facet/chunk/calls.h"
+#include "facet/chunk/stripe.h"
 
 namespace asterias::chunk {
 namespace {
 
 using kv::key_of, kv::Reply;
-
-struct Size {
-    uint64_t bytes = 0;
-    WIRE_FIELDS(bytes)
-};
 
 class Store : public kv::FacetStore {
 public:
@@ -28,21 +23,106 @@ public:
     bool is_changed = false;
 };
 
-Reply put_chunk(Store& store, const ChunkAddress& place) {
-    const Bytes& stored = store.run().c.values.back();
-    if (stored.size() <= kChecksumBytes ||
-        stored.size() > kChunkBytes + kGrowthBytesMax + kChecksumBytes)
-        return Reply::error(kv::kSyntaxError);
-    if (place.blob < store.head.horizon || store.get(key_of(Table::Dropped, place.blob)))
-        return Reply::nil();
+constexpr std::string_view kEarlierEra =
+    "TRYAGAIN nothing was done: the cluster was restored or recovered while the chunk was written";
+
+bool is_closed(Store& store, uint64_t blob) {
+    return blob < store.head.horizon || store.get(key_of(Table::Dropped, blob));
+}
+
+Reply add_chunk(Store& store, const ChunkAddress& place, const Size& size, const Bytes& stored) {
+    if (is_closed(store, place.blob)) return Reply::nil();
     const std::string size_key = key_of(Table::Size, place.blob, place.index);
     if (store.get(size_key)) return Reply::ok();
-    store.put_as(size_key, Size{stored.size() - kChecksumBytes});
+    store.put(size_key, size.may_be_striped ? members::encode(size) : size.plain());
     store.put(key_of(Table::Chunk, place.blob, place.index), stored);
     ++store.head.chunks;
-    store.head.bytes += stored.size() - kChecksumBytes;
+    store.head.bytes += size.bytes;
     store.is_changed = true;
     return Reply::ok();
+}
+
+Reply put_chunk(Store& store, const ChunkAddress& place) {
+    const Bytes& stored = store.run().c.values.back();
+    if (stored.size() <= kChecksumBytes || stored.size() > kStoredBytesMost)
+        return Reply::error(kv::kSyntaxError);
+    return add_chunk(store, place, {stored.size() - kChecksumBytes}, stored);
+}
+
+Row row_with(Store& store, const ChunkAddress& place, const Size& size) {
+    Row row{place, size.bytes, size.generation};
+    if (!size.may_be_striped) return row;
+    if (const auto stored = store.get(key_of(Table::Chunk, place.blob, place.index)))
+        row.stripe = stripe_in(place, *stored);
+    return row;
+}
+
+std::optional<Row> row_at(Store& store, const ChunkAddress& place) {
+    return store.get_as<Size>(key_of(Table::Size, place.blob, place.index))
+        .transform([&](const Size& size) { return row_with(store, place, size); });
+}
+
+// Checks invariant 3 of stripe.h.
+bool may_follow(const Stripe& stripe, const Row& row) {
+    return stripe.is_valid() && stripe.generation == row.generation + 1 &&
+           std::ranges::all_of(stripe.fragments, [&](const Fragment& fragment) {
+               return fragment.generation == stripe.generation ||
+                      verdict_on(fragment, row, false) == Verdict::Named;
+           });
+}
+
+Reply place_stripe(Store& store, const Change& change) {
+    if (!change.stripe || !may_follow(*change.stripe, {})) return Reply::error(kv::kSyntaxError);
+    if (change.era < store.run().context.era) return Reply::error(kEarlierEra);
+    return add_chunk(store, change.place, {change.stripe->bytes - kChecksumBytes, 1, true},
+                     seal_stripe(change.place, *change.stripe));
+}
+
+Reply restripe_chunk(Store& store, const Change& change) {
+    const auto& [place, generation, era, stripe] = change;
+    const auto row = row_at(store, place);
+    if (!row || row->generation + 1 != generation) return Reply::nil();
+    if (era < store.run().context.era) return Reply::error(kEarlierEra);
+    if (stripe && (!may_follow(*stripe, *row) || stripe->bytes != row->bytes + kChecksumBytes))
+        return Reply::error(kv::kSyntaxError);
+    store.put_as(key_of(Table::Size, place.blob, place.index),
+                 Size{row->bytes, generation, stripe || row->stripe});
+    if (stripe)
+        store.put(key_of(Table::Chunk, place.blob, place.index), seal_stripe(place, *stripe));
+    store.is_changed = true;
+    return Reply::ok();
+}
+
+Reply unstripe_chunk(Store& store, const Change& change) {
+    const ChunkAddress& place = change.place;
+    const Bytes& stored = store.run().c.values.back();
+    const auto row = row_at(store, place);
+    if (!row || row->generation + 1 != change.generation) return Reply::nil();
+    if (stored.size() != row->bytes + kChecksumBytes) return Reply::error(kv::kSyntaxError);
+    store.put_as(key_of(Table::Size, place.blob, place.index), Size{row->bytes, change.generation});
+    store.put(key_of(Table::Chunk, place.blob, place.index), stored);
+    store.is_changed = true;
+    return Reply::ok();
+}
+
+kv::Page<Row> list_chunk_rows(Store& store, const ListRows& call) {
+    const auto sizes = store.page_from(
+        call.stays_in_blob ? key_of(Table::Size, call.from.blob) : key_of(Table::Size),
+        key_of(Table::Size, call.from.blob, call.from.index), std::min(call.count, kRowsOfPage));
+    kv::Page<Row> page{.has_more = sizes.has_more};
+    for (const kv::Pair& size : sizes.items)
+        page.items.push_back(row_with(store, address_in(Table::Size, size.key.view()).value(),
+                                      members::decode<Size>(size.value).value()));
+    return page;
+}
+
+Reply judge_fragments(Store& store, const Judge& call) {
+    if (call.fragments.size() > kRowsOfPage) return Reply::error(kv::kSyntaxError);
+    Judge::Answer verdicts;
+    for (const auto& [place, fragment] : call.fragments)
+        verdicts.items.push_back(
+            verdict_on(fragment, row_at(store, place), is_closed(store, place.blob)));
+    return kv::reply_for(verdicts);
 }
 
 Reply get_chunk(Store& store, const Wanted& wanted) {
@@ -50,9 +130,12 @@ Reply get_chunk(Store& store, const Wanted& wanted) {
     const auto size = wanted.bytes > 0
                           ? store.get_as<Size>(key_of(Table::Size, wanted.blob, wanted.index))
                           : std::nullopt;
-    if (!size || wanted.bytes >= size->bytes) {
+    if (!size || wanted.bytes >= size->bytes || size->may_be_striped) {
         auto stored = store.get(key);
-        return stored ? Reply::bulk(std::move(*stored)) : Reply::nil();
+        if (!stored) return Reply::nil();
+        if (stripe_in({wanted.blob, wanted.index}, *stored))
+            return Reply::array(Reply::bulk(std::move(*stored)));
+        return Reply::bulk(std::move(*stored));
     }
     auto part = store.get_bytes(key, ByteRange{wanted.offset, wanted.bytes}.within(size->bytes));
     if (!part) return Reply::nil();
@@ -118,12 +201,9 @@ Reply weigh_blob(Store& store, const ChunkAddress& place) {
 }  // namespace
 
 std::optional<Present> present_in(const kv::Item& item) {
-    const std::string_view key = item.key.view();
-    if (item.space != kv::Space::Elements || key.size() != 1 + 2 * sizeof(uint64_t) ||
-        key[0] != std::to_underlying(Table::Size))
-        return std::nullopt;
-    const ChunkAddress place{from_big_endian(key.substr(1, 8)), from_big_endian(key.substr(9))};
-    return Present{place, members::decode<Size>(item.value).value_or(Size()).bytes};
+    const auto place = address_in(Table::Size, item.key.view());
+    if (item.space != kv::Space::Elements || !place) return std::nullopt;
+    return Present{*place, members::decode<Size>(item.value).value_or(Size()).bytes};
 }
 
 }  // namespace asterias::chunk

@@ -5,6 +5,7 @@
 // Threading: pure functions.
 #pragma once
 
+#include "facet/chunk/code.h"
 #include "facet/file/calls.h"
 
 namespace asterias::file {
@@ -19,7 +20,8 @@ struct Opened {
     uint64_t blob = 0;
     bool unused = false;      // version 0.2 has this member
     kv::Striping striping{};  // by blob
-    WIRE_FIELDS(blob, unused, striping)
+    chunk::Code code{};
+    WIRE_FIELDS(blob, unused, striping, code)
 };
 // Opens a new blob with a lease of kBlobLeaseMs. The blob is spread over `groups` groups, or over
 // more if the previous blob was.
@@ -27,7 +29,8 @@ struct OpenBlob {
     static constexpr Call kCall = Call::OpenBlob;
     using Answer = Opened;
     uint64_t groups = kv::kBulkGroupsLeast;
-    WIRE_FIELDS(groups)
+    std::string bucket{};  // whose code the answer has
+    WIRE_FIELDS(groups, bucket)
 };
 // Turns an open blob into garbage. Does nothing if the blob is not open.
 struct AbandonBlob {

@@ -2,6 +2,7 @@
 #include "core/collection/facet_store.h"
 #include "core/store/lease.h"
 #include "facet/file/buckets.h"
+#include "facet/file/codes.h"
 #include "facet/file/events/outboxes.h"
 #include "facet/file/lifecycle/schedule.h"
 #include "facet/file/multipart.h"

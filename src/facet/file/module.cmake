@@ -1,2 +1,2 @@
-module(DEPS base wire wire/errors wire/json core/store core/collection proto/http
-       TEST_DEPS facet/all facet/chunk)
+module(DEPS base wire wire/errors wire/json core/store core/collection proto/http facet/chunk
+       TEST_DEPS facet/all)

@@ -6,6 +6,7 @@
 #include "base/big_endian.h"
 #include "core/store/limits.def"
 #include "facet/file/buckets.h"
+#include "facet/file/codes.h"
 #include "facet/file/envelope.h"
 #include "facet/file/events/outboxes.h"
 #include "facet/file/history.h"
@@ -254,6 +255,7 @@ FileOutcome<Written> copy_object(Store& store, const Copy& call) {
     object.attributes = TRY(attributes_in(store, *bucket, std::move(asked)));
     for (const Extent& extent : object.manifest.extents)
         hold(store, extent);
+    if (source.has_blobs && from.code != bucket->code) renew_stamp_of_codes(store);
     object.entry.version = store.new_id();
     object.entry.modified_ms = store.stamp_ms();
     return publish(store, *bucket, old, object, EventKind::Copy);
@@ -284,6 +286,7 @@ FileOutcome<Count> rename_objects(Store& store, const Rename& call) {
         if (to.is_versioned()) moved.entry.modified_ms = store.stamp_ms();
         add_object(store, to, target.key, old, moved, EventKind::Copy);
     }
+    if (from.code != to.code) renew_stamp_of_codes(store);
     keep_folder(store, {call.from.bucket, call.folders.kept});
     return Count{sources.size()};
 }

@@ -9,6 +9,7 @@ namespace asterias::file {
 enum class Table : char {
     Arrival = 'a',     // by outbox ID and number
     Bucket = 'b',      // by name
+    Codes = 'c',       // a single record
     Documents = 'd',   // by bucket ID
     Garbage = 'g',     // by number
     Held = 'h',        // by blob
@@ -55,9 +56,10 @@ struct StoredBucket {
     bool has_event_rules = false;
     int64_t visit_ms = 0;      // the time of its Visit, or 0 if it has no lifecycle rules
     bool has_changed = false;  // a version or an upload has, since the last Pass began
+    chunk::Code code{};
 
     bool is_versioned() const { return versioning.state != Versioning::State::Off; }
-    WIRE_FIELDS(id, shown, stamp, versioning, has_event_rules, visit_ms, has_changed)
+    WIRE_FIELDS(id, shown, stamp, versioning, has_event_rules, visit_ms, has_changed, code)
 };
 
 // How far the lifecycle rules of a bucket have been applied (lifecycle/schedule.cc).

@@ -63,7 +63,10 @@ FileOutcome<Opened> open_blob(Store& store, const OpenBlob& call) {
     if (store.head.totals.open_blobs++ == 0) store.head.open_from = blob;
     kv::Striping striping = striping_of(store);
     if (striping.widen(blob, call.groups)) store.put_as(key_of(Table::Striping), striping);
-    return Opened{.blob = blob, .striping = std::move(striping)};
+    const auto bucket = store.bucket(call.bucket);
+    return Opened{.blob = blob,
+                  .striping = std::move(striping),
+                  .code = bucket ? (*bucket)->code : chunk::Code()};
 }
 
 FileOutcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call) {

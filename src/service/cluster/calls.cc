@@ -1,7 +1,5 @@
 #include "service/cluster/calls.h"
 
-#include "service/cluster/limits.def"
-
 namespace asterias::node {
 
 Result<void> check_standing(const rpc::CallBody& call) {
@@ -16,7 +14,7 @@ void CallTable::add(std::string_view name, Handler handler) {
 }
 
 void CallTable::dispatch(rpc::CallBody call, Answer answer) {
-    if (running_ >= kCallsMax)
+    if (running_ >= running_max_)
         return answer(fail(Errc::Unavailable, "the node is working on too many requests"));
     scope_.spawn("node.call", run(std::move(call), std::move(answer)));
 }

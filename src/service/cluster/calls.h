@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "port/scope.h"
+#include "service/cluster/limits.def"
 #include "service/rpc/call.h"
 
 namespace asterias::node {
@@ -52,7 +53,8 @@ public:
     using Answer = std::function<void(Result<Bytes>)>;
 
     // Close `scope` before destroying the table.
-    explicit CallTable(port::Scope& scope) : scope_(scope) {}
+    explicit CallTable(port::Scope& scope, size_t running_max = kCallsMax)
+        : scope_(scope), running_max_(running_max) {}
 
     // Requires: `name` is not registered yet, and has static lifetime.
     void add(std::string_view name, Handler handler);
@@ -63,6 +65,7 @@ private:
     port::Task<> run(rpc::CallBody call, Answer answer);
 
     port::Scope& scope_;
+    const size_t running_max_;
     std::map<std::string_view, Handler> handlers_;
     size_t running_ = 0;
 };

@@ -32,6 +32,7 @@ public:
     void tune(BalanceOptions balance);
 
     ClusterAccess& access() { return access_; }
+    const BalanceOptions& balance() const { return balance_; }
     Roster& roster() { return roster_; }
     ReplicaChanger& replicas() { return replicas_; }
     Repairs& repairs() { return repairs_; }

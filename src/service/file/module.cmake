@@ -1,1 +1,2 @@
-module(COLD DEPS base wire port facet/file facet/chunk service/cluster)
+module(COLD DEPS base wire port facet/file facet/chunk service/cluster service/fragment
+            core/catalogue)

@@ -6,12 +6,14 @@
 
 #include "base/big_endian.h"
 #include "base/text.h"
+#include "core/catalogue/fragments.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/calls.h"
 #include "facet/file/envelope.h"
 #include "facet/file/versions.h"
 #include "service/cluster/access.h"
 #include "service/cluster/feature.h"
+#include "service/fragment/status.h"
 #include "wire/members.h"
 
 namespace asterias::node {
@@ -254,12 +256,26 @@ port::Task<Result<std::string>> find_locked_buckets(ClusterAccess& access) {
     co_return "the buckets with object lock " + join_first(locked, kBucketsNamed);
 }
 
+// Waits for a new census of the fragments. The references outlive the task.
+port::Task<Result<std::set<uint64_t>>> find_unreadable_blobs(ClusterAccess& access,
+                                                             const ComparePace& pace) {
+    if (!fragment_use_of(*access.catalogue())) co_return std::set<uint64_t>();
+    for (bool is_first = true;; is_first = false) {
+        if (pace && !pace()) co_return fail(Errc::Cancelled, "the check was cancelled");
+        const auto status = CO_TRY(co_await fragment::ask_status(access, is_first));
+        const auto& blobs = status.census.unreadable_blobs;
+        if (status.counted) co_return std::set(blobs.begin(), blobs.end());
+        co_await access.pause(milliseconds(500));
+    }
+}
+
 // Reads the manifest of each version and the sizes of its chunks, but no content. A file that is
 // replaced or deleted meanwhile does not count. `access` outlives the task.
 // Errors: Unavailable, Cancelled (`pace` has ended), Closed.
 port::Task<Result<std::optional<ContentFault>>> find_broken_files(ClusterAccess& access,
                                                                   ComparePace pace) {
-    FileCheck check(access, std::move(pace));
+    auto unreadable = CO_TRY(co_await find_unreadable_blobs(access, pace));
+    FileCheck check(access, std::move(pace), std::move(unreadable));
     const Result<> checked = co_await check.run();
     if (checked) co_return check.fault();
     co_return fail(checked.error().code,

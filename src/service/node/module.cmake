@@ -3,5 +3,6 @@ module(COLD
        DEPS base wire port core/raft core/store core/catalogue core/site core/trust service/rpc
             service/replica service/node/identity service/node/shard service/cluster
             service/stream service/backup service/site facet/names facet/sql ${features}
+            service/fragment
        TEST_DEPS core/stream
                  facet/file wire/admin core/session runtime/sim engine/mem service/execute)

@@ -9,6 +9,7 @@
 #include "service/cluster/recovery/pause.h"
 #include "service/cluster/repair/renewal.h"
 #include "service/cluster/services.h"
+#include "service/fragment/service.h"
 #include "service/names/keeper.h"
 #include "service/node/shard/journals.h"
 #include "service/site/driver.h"
@@ -94,14 +95,16 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
       access_(*shards_[0], *scopes_[0], identity_.get(), members_, *this, gather_features()),
       cluster_(std::make_unique<ClusterServices>(access_, identity_, options_.balance, calls_,
                                                  registry, log_)),
-      stream_(
-          std::make_unique<stream::LocalSource>(access_, calls_, registry, log.named("stream"))),
+      fragments_(std::make_unique<fragment::Service>(*cluster_, registry, log.named("fragment"))),
+      stream_(std::make_unique<stream::LocalSource>(access_, calls_, *fragments_, registry,
+                                                    log.named("stream"))),
       backups_(std::make_unique<backup::Service>(access_, calls_, registry, log.named("backup"))),
       site_(std::make_unique<site::Driver>(*cluster_, calls_, *stream_, registry, log)),
       steps_changed_(*shards_[0]) {
     engines_ =
         std::make_unique<Engines>(*shards_[0], *scopes_[0], options_.directory, std::move(engine));
     options_.follow_election_timeout();
+    set_disks(options_.disks);
     cluster_->repairs().tune(options_.repair);
     cluster_->diagnoser().add_source([this] { return backups_->findings(); });
     add_pause_call(calls_, access_);
@@ -177,6 +180,7 @@ port::Task<Result<void>> Node::start() {
     open_names();
     on_catalogue();
     cluster_->start();
+    fragments_->start();
     stream_->start();
     backups_->start(*stream_);
     log_.info("node " + to_string(own.node) + " of cluster " + to_string(own.founding.cluster) +
@@ -270,6 +274,10 @@ void Node::open_names() {
 
 names::View& Node::names(ShardId shard) { return names_->view(shard); }
 
+execute::Fragments& Node::fragments() { return *fragments_; }
+
+void Node::set_disks(std::string setting) { fragments_->set_disks(std::move(setting)); }
+
 void Node::set_networks(const Options& now) {
     const std::string& host =
         options_.listen_host.empty() ? options_.door_address.host : options_.listen_host;
@@ -335,7 +343,8 @@ void Node::on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer
     }
     if (!started_ || access_.closing())
         return answer(fail(Errc::Unavailable, "the node is starting or stopping"));
-    calls_.dispatch(std::move(call), std::move(answer));
+    CallTable& table = call.name.starts_with(fragment::kCallPrefix) ? fragments_->calls() : calls_;
+    table.dispatch(std::move(call), std::move(answer));
 }
 
 void Node::on_claim(GroupId group) {

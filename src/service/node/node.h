@@ -68,6 +68,12 @@ private:
 namespace asterias::backup {
 class Service;
 }  // namespace asterias::backup
+namespace asterias::execute {
+class Fragments;
+}  // namespace asterias::execute
+namespace asterias::fragment {
+class Service;
+}  // namespace asterias::fragment
 namespace asterias::names {
 class Keeper;
 class View;
@@ -111,6 +117,7 @@ public:
     // These accessors serve the protocol ports. Use each result only on `shard`.
     execute::Strategy& strategy(ShardId shard) { return members_[shard.value]->router(); }
     names::View& names(ShardId shard);
+    execute::Fragments& fragments();
     NodeShard& member(ShardId shard) { return *members_[shard.value]; }
     const Identity& identity() const { return identity_.get(); }
     bool started() const { return started_; }
@@ -126,9 +133,10 @@ public:
     }
     // Call on shard 0. `take` runs there for each catalogue, with whether the cluster is paused.
     void on_pause(std::function<void(bool)> take) { take_pause_ = std::move(take); }
-    // Call the next three functions on shard 0, after a successful start().
+    // Call the next four functions on shard 0, after a successful start().
     void tune(BalanceOptions balance);
     void set_networks(const Options& now);
+    void set_disks(std::string setting);
     ClusterServices& cluster() { return *cluster_; }
 
     // The stream of changes. Use on shard 0. It may be given a WalSource before start().
@@ -191,6 +199,7 @@ private:
     CallTable calls_;
     ClusterAccess access_;
     std::unique_ptr<ClusterServices> cluster_;
+    std::unique_ptr<fragment::Service> fragments_;
     std::unique_ptr<stream::LocalSource> stream_;
     std::unique_ptr<backup::Service> backups_;
     std::unique_ptr<site::Driver> site_;

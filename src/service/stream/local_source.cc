@@ -8,6 +8,7 @@
 #include "core/stream/readers.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
+#include "service/fragment/service.h"
 #include "service/node/shard/node_shard.h"
 #include "service/replica/leader/stream_pause.h"
 #include "service/stream/calls.h"
@@ -481,9 +482,9 @@ public:
     ReplicaReader reader;
 };
 
-LocalSource::LocalSource(node::ClusterAccess& access, node::CallTable& calls, Registry& registry,
-                         Log log)
-    : impl_(std::make_unique<Impl>(access, calls, registry, log)) {}
+LocalSource::LocalSource(node::ClusterAccess& access, node::CallTable& calls,
+                         fragment::Service& fragments, Registry& registry, Log log)
+    : impl_(std::make_unique<Impl>(access, calls, registry, log)), fragments_(fragments) {}
 
 LocalSource::~LocalSource() = default;
 
@@ -494,11 +495,14 @@ void LocalSource::set_wal_source(WalSource& wal) { impl_->taker.set_wal_source(w
 WalSource* LocalSource::wal_source() const { return impl_->taker.wal_source(); }
 
 port::Task<Result<Run>> LocalSource::entries(GroupId group, LogIndex after, size_t bytes) {
-    return impl_->reader.entries({group, after, bytes});
+    Run run = CO_TRY(co_await impl_->reader.entries({group, after, bytes}));
+    co_return co_await fragments_.fill(std::move(run), bytes);
 }
 
 port::Task<Result<Slice>> LocalSource::slice(GroupId group, KeyRange range, LogIndex at_least) {
-    return impl_->reader.slice({group, std::move(range), at_least});
+    const RowsWanted wanted{group, std::move(range), at_least};
+    Slice rows = CO_TRY(co_await impl_->reader.slice(wanted));
+    co_return co_await fragments_.fill(group, std::move(rows));
 }
 
 port::Task<Result<std::vector<Moment>>> LocalSource::moments(uint64_t after) {

@@ -9,6 +9,9 @@
 #include "base/metrics.h"
 #include "service/stream/source.h"
 
+namespace asterias::fragment {
+class Service;
+}  // namespace asterias::fragment
 namespace asterias::node {
 class CallTable;
 class ClusterAccess;
@@ -28,7 +31,8 @@ struct MomentStatus {
 class LocalSource final : public Source {
 public:
     // Adds its handlers to `calls`. The referenced objects outlive this one.
-    LocalSource(node::ClusterAccess& access, node::CallTable& calls, Registry& registry, Log log);
+    LocalSource(node::ClusterAccess& access, node::CallTable& calls, fragment::Service& fragments,
+                Registry& registry, Log log);
     ~LocalSource() override;
 
     // Spawns the task that takes moments while this node leads `system` and the catalogue names a
@@ -51,6 +55,7 @@ public:
 private:
     class Impl;
     const std::unique_ptr<Impl> impl_;
+    fragment::Service& fragments_;
 };
 
 }  // namespace asterias::stream

@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "core/stream/rows.h"
+#include "facet/chunk/stripe.h"
 #include "service/cluster/home_shard.h"
 #include "service/node/shard/link_calls.h"
 #include "service/replica/apply/state.h"
@@ -14,6 +15,8 @@ namespace {
 
 // Small rows cost more than their bytes.
 constexpr size_t kRowOverheadBytes = 32;
+// A stripe counts as its chunk, so the rest of its scan may be read in vain.
+constexpr size_t kRowsOfScan = 512;
 
 class SliceReader {
 public:
@@ -23,11 +26,14 @@ public:
     // Returns where the rest of the range begins, which is at or behind `until` if there is none.
     Result<Bytes> read(Bytes from, const Bytes& until, std::vector<Row>& rows) {
         while (from < until && left_ > 0) {
-            const port::ScanLimit limit{.entries = left_ / kRowOverheadBytes + 1, .bytes = left_};
+            const port::ScanLimit limit{
+                .entries = std::min(left_ / kRowOverheadBytes + 1, kRowsOfScan), .bytes = left_};
             auto found = TRY(view_.scan(from.view(), until.view(), limit));
             from = limit.reached_by(found) ? replica::key_behind(found.back().key) : until;
             for (auto& [key, value] : found) {
-                left_ -= std::min(left_, key.size() + value.size() + kRowOverheadBytes);
+                const size_t bytes = chunk::whole_bytes(key.view(), value);
+                if (left_ == 0 && bytes != value.size()) return key;
+                left_ -= std::min(left_, key.size() + bytes + kRowOverheadBytes);
                 if (TRY(is_garbage(key)))
                     from = std::max(from, kv::after_prefix(collection_));
                 else

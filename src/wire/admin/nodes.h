@@ -117,7 +117,8 @@ struct Recovery {
     std::vector<std::string> without_copy{};  // keyspaces that have to be named with `empty`
     bool finalizes_upgrade = false;
     std::vector<Keyspace> keyspaces{};
-    JSON_FIELDS(outcome, survivors, lost, without_copy, finalizes_upgrade, keyspaces)
+    std::optional<std::string> files_at_risk{};  // if set, `lose_files` has to be given
+    JSON_FIELDS(outcome, survivors, lost, without_copy, finalizes_upgrade, keyspaces, files_at_risk)
 };
 
 }  // namespace asterias::admin

@@ -404,6 +404,7 @@ PAGES: dict[str, Sequence[str]] = {
     **dict.fromkeys("/metrics /metrics/queues /metrics/topics /v1/why /v1/events".split(), ["+"]),
     "/v1/login/oidc": [""],
     "/metrics/why": [""],
+    "/v1/storage": [""],
     "/v1/pause": ["", "obstacles=1"],
     **{f"/v1/service/{name}": ["+"] for name in ("list", "find", "watch")},
     **{f"/v1/{name}/list": ["", "+prefix=shop"] for name in ("queue", "exchange", "topic")},

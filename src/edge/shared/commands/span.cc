@@ -13,6 +13,7 @@
 #include "facet/rights/check.h"
 #include "facet/secrets/secrets.h"
 #include "proto/resp/errors.h"
+#include "service/execute/fragments.h"
 #include "service/feed/channel.h"
 
 namespace asterias::edge {
@@ -300,6 +301,14 @@ void SpanSteps::leave_out_secrets(kv::Reply& reply) const {
 
 // Returns true if another group was asked.
 bool SpanSteps::goes_on(kv::Reply& reply, const execute::Listing* listing) {
+    if (span_.command.op == kv::Op::Backup && reply.items.size() == kv::kItemsOfStripedRead) {
+        const auto filled = [this](kv::Reply whole) {
+            client_.on_outcome(tag, {std::move(whole)});
+        };
+        gateway_.about.fragments->fill(gateway_.shard, span_.command, std::move(reply),
+                                       client_.while_alive(filled));
+        return true;
+    }
     leave_out_foreign_keys(reply);
     leave_out_secrets(reply);
     if (!span_.take(std::move(reply), listing, gateway_.shard.entropy().next())) {

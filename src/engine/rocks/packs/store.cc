@@ -196,7 +196,9 @@ Result<port::EngineSeq> Store::write_rows(const EngineBatch& rows) {
     for (const EngineBatch::Op& op : rows.ops()) {
         if (op.kind == EngineBatch::Kind::DeleteRange)
             deletion.spans.push_back({Bytes::copy(op.key.view()), Bytes::copy(op.value.view())});
-        if (op.kind == EngineBatch::Kind::Delete &&
+        const bool replaces = op.kind == EngineBatch::Kind::Put && options.rule.may_replace &&
+                              options.rule.may_replace(op.key.view(), op.value);
+        if ((op.kind == EngineBatch::Kind::Delete || replaces) &&
             (!options.rule.stream_of(op.key.view()).empty() ||
              op.key.view().starts_with(kSpareKeys)))
             deletion.spans.push_back(

@@ -321,6 +321,16 @@ Result<Fd> open_file(const std::string& path, port::OpenMode mode) {
     return fd;
 }
 
+class Lock final : public port::FileLock {
+public:
+    explicit Lock(Fd fd) : fd_(std::move(fd)) {}
+
+private:
+    Fd fd_;
+};
+
+}  // namespace
+
 Result<void> fsync_directory(const std::string& path) {
     const Fd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (!fd.valid()) return errno_fail(errno, "open directory " + path);
@@ -343,15 +353,11 @@ Result<std::vector<std::string>> list_directory(const std::string& path) {
     return names;
 }
 
-class Lock final : public port::FileLock {
-public:
-    explicit Lock(Fd fd) : fd_(std::move(fd)) {}
-
-private:
-    Fd fd_;
-};
-
-}  // namespace
+Result<port::Space> space_of(const std::string& path) {
+    struct statvfs s{};
+    if (::statvfs(path.c_str(), &s) != 0) return errno_fail(errno, "space of " + path);
+    return port::Space{s.f_blocks * s.f_frsize, s.f_bavail * s.f_frsize};
+}
 
 EpollDisk::EpollDisk(EpollShard& shard)
     : shard_(shard),
@@ -442,12 +448,7 @@ port::Task<Result<std::vector<std::string>>> EpollDisk::list(std::string path) {
 
 port::Task<Result<port::Space>> EpollDisk::space(std::string path) {
     return run_on(shard_.common().blocking, shard_,
-                  [path = std::move(path)]() -> Result<port::Space> {
-                      struct statvfs s{};
-                      if (::statvfs(path.c_str(), &s) != 0)
-                          return errno_fail(errno, "space of " + path);
-                      return port::Space{s.f_blocks * s.f_frsize, s.f_bavail * s.f_frsize};
-                  });
+                  [path = std::move(path)] { return space_of(path); });
 }
 
 Result<std::unique_ptr<port::FileLock>> EpollDisk::lock(std::string path) {

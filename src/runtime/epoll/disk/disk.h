@@ -3,6 +3,8 @@
 // is not (one wake-up each way per batch). Whatever may take long goes to the blocking pool.
 #pragma once
 
+#include <map>
+
 #include "base/metrics.h"
 #include "base/time.h"
 #include "port/disk.h"
@@ -34,6 +36,10 @@ private:
 
 // With what is missing on the way. Blocks.
 Result<void> make_directories(const std::string& path);
+// These block too.
+Result<void> fsync_directory(const std::string& path);
+Result<std::vector<std::string>> list_directory(const std::string& path);
+Result<port::Space> space_of(const std::string& path);
 
 class EpollDisk final : public port::Disk {
 public:
@@ -49,6 +55,7 @@ public:
     port::Task<Result<std::vector<std::string>>> list(std::string path) override;
     port::Task<Result<port::Space>> space(std::string path) override;
     Result<std::unique_ptr<port::FileLock>> lock(std::string path) override;
+    std::unique_ptr<port::Volume> volume(const port::VolumePlace& place) override;
 
     std::optional<Duration> last_sync() const override { return last_sync_; }
 
@@ -69,6 +76,8 @@ public:
     void join() {
         small_.workers.join();
         bulk_.workers.join();
+        for (auto& [root, workers] : volume_workers_)
+            workers.join();
     }
 
 private:
@@ -78,6 +87,7 @@ private:
     SyncPace pace_;
     std::optional<Duration> last_sync_;
     SyncThread small_{"ast-disk"}, bulk_{"ast-disk-bulk"};
+    std::map<std::string, Workers> volume_workers_;  // by root
 };
 
 }  // namespace asterias::runtime

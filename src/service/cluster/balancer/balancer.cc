@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/catalogue/fragments.h"
 #include "core/catalogue/rings.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/health/modes.h"
@@ -237,6 +238,10 @@ void Balancer::note_findings(const ClusterView& seen) {
                 "the only replicas left on the node belong to keyspaces in the mode ap",
                 "These replicas stay in their rings. Start the node, or run asterias node remove " +
                     n + ".");
+        else if (is_empty(seen.view, node.id) && !node.active &&
+                 may_hold_fragments(*seen.catalogue, node.id))
+            say(FindingCode::NodeDraining, "the node may still hold fragments of files",
+                "Keep it running. asterias storage status shows the progress, and any obstacle.");
         else if (is_empty(seen.view, node.id) && !is_in_ring)
             say(FindingCode::NodeEmpty, "the node no longer holds any replicas",
                 "To remove it for good, run asterias node remove " + n + ". To use it again, " +
@@ -255,7 +260,8 @@ port::Task<> Balancer::remove_empty(const ClusterView& seen) {
     if (!seen.agreed) co_return;
     for (const catalogue::Member& member : seen.catalogue->nodes) {
         if (member.state != catalogue::NodeState::Leaving || !is_empty(seen.view, member.node) ||
-            has_ring_copy_on(*seen.catalogue, member.node))
+            has_ring_copy_on(*seen.catalogue, member.node) ||
+            may_hold_fragments(*seen.catalogue, member.node))
             continue;
         if (co_await store_on_top(access_, seen, removed(*seen.catalogue, member.node).value()))
             log_.info("node " + to_string(member.node) + " was removed from the cluster");

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "core/catalogue/fragments.h"
 #include "core/catalogue/rings.h"
 #include "service/cluster/balancer/balancer.h"
 #include "service/cluster/health/modes.h"
@@ -66,8 +67,9 @@ admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member&
                                const BalanceOptions& options) {
     const placement::Node& node = *seen.view.find(m.node);
     const Held held = held_by(seen, m.node, options);
-    const bool drained = m.state == catalogue::NodeState::Draining && seen.agreed &&
-                         is_empty(seen.view, m.node) && !has_ring_copy_on(*seen.catalogue, m.node);
+    const bool drained =
+        m.state == catalogue::NodeState::Draining && seen.agreed && is_empty(seen.view, m.node) &&
+        !has_ring_copy_on(*seen.catalogue, m.node) && !may_hold_fragments(*seen.catalogue, m.node);
     admin::NodeList::Node row{.node = m.node.value,
                               .state = std::string(drained ? "drained" : word_of(m.state)),
                               .up = node.up(),
@@ -198,6 +200,8 @@ admin::Plan Roster::plan_of(const NodeChange& order, const ClusterView& seen) co
     if (!held.empty())
         plan.steps.push_back("take the replicas of " + join_first(held, kKeyspacesNamed) + " off " +
                              name);
+    if (may_hold_fragments(*seen.catalogue, order.node))
+        plan.steps.push_back("take the fragments of files off " + name);
     if (state != NodeState::Leaving) return plan;
     plan.steps.push_back("remove " + name + " permanently");
     if (!order.force && obstacle_to_removal)

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "base/time.h"
+#include "core/catalogue/fragments.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/rings.h"
 #include "service/cluster/calls.h"
@@ -179,6 +180,8 @@ Result<void> check_consent(const RecoveryOrder& order, const admin::Recovery& pl
                 "node " + std::to_string(node) +
                     " does not answer, and is not named in --stopped. Nothing was "
                     "changed. Start that node, or make sure that it is stopped and name it");
+    if (plan.files_at_risk && !order.may_lose_files)
+        return fail(Errc::Conflict, "nothing was changed. " + *plan.files_at_risk);
     const std::string names = join_text(plan.without_copy, ",");
     for (const std::string& name : plan.without_copy)
         if (!order.empty.contains(name))
@@ -201,6 +204,13 @@ admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catal
     for (const NodeId node : plan.lost)
         told.lost.push_back(node.value);
     told.finalizes_upgrade = plan.next.level > known.level;
+    if (const auto use = fragment_use_of(known); use && plan.lost.size() > use->survives)
+        told.files_at_risk =
+            "Files of buckets with a code may be lost for good, because some of them survive the "
+            "loss of only " +
+            std::to_string(use->survives) +
+            " of the nodes. Start a lost node. Or add --lose-files, and then restore the "
+            "files that asterias storage status names";
     for (const Fate& fate : plan.fates) {
         auto& keyspace = told.keyspaces.emplace_back(describe_fate(fate, now));
         if (const catalogue::Keyspace* ring = ring_keyspace_of(plan.next, fate.group))

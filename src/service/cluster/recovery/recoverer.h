@@ -20,6 +20,7 @@ struct RecoveryOrder {
     bool dry_run = false;
     std::set<NodeId> stopped{};     // as the operator confirms
     std::set<std::string> empty{};  // keyspaces that may go on without their data
+    bool may_lose_files = false;    // whose fragments are on the lost nodes
 };
 
 class Recoverer {

@@ -63,6 +63,7 @@ public:
     // Spawns the background tasks. Requires: the shards are open.
     void start();
     void tune(RepairOptions options) { options_ = std::move(options); }
+    const RepairOptions& options() const { return options_; }
     // Sets the callback that restarts the node to rebuild its data. The default is Shard::fatal.
     void on_renewal(std::function<void()> restart) { restart_ = std::move(restart); }
 

@@ -61,8 +61,11 @@ struct Options {
     port::StoreHost* stores = nullptr;  // outlives the node; required for scheduled backups
     BalanceOptions balance;
     RepairOptions repair;
-    std::string check_networks = "auto";  // parsed by names::Networks
-    std::string address_owners = "none";  // parsed by names::Owners
+    std::string disks;  // directories for the fragments of files, separated by commas
+    size_t striped_bytes_min = size_t{256} * 1024;  // a smaller chunk stays in its group
+    Duration sweep_interval = seconds(3600);  // between two checks of all fragments for garbage
+    std::string check_networks = "auto";      // parsed by names::Networks
+    std::string address_owners = "none";      // parsed by names::Owners
     size_t checks_running_max = kChecksRunningMax;
     std::string damage;  // the journal or engine damage that the last start found, or empty
     Duration tick = milliseconds(20);

@@ -44,6 +44,8 @@ public:
     port::Task<Result<Entries>> entries(GroupId group, LogIndex after, size_t bytes);
     // `positions` ascend by group, and replace the reader's earlier ones.
     void release(stream::Reader reader, std::vector<stream::Position> positions);
+    // No reader needs the entries of the group up to this one.
+    LogIndex released(GroupId group) const;
 
 private:
     struct Confirming;
@@ -52,7 +54,6 @@ private:
         Counter& given_up;
     };
     void apply_limit();
-    LogIndex released(GroupId group) const;
 
     const ShardContext& context_;
     const CatalogueFollower& catalogue_;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "core/store/items.h"
+#include "facet/chunk/stripe.h"
 #include "facet/rdb/slice.h"
 #include "service/replica/limits.def"
 #include "service/replica/values/mender.h"
@@ -16,14 +17,20 @@ constexpr std::string_view kTooManyViews =
     "TRYAGAIN nothing was done: 16 backups are reading this keyspace (backup-views-max)";
 constexpr std::string_view kViewInUse = "TRYAGAIN nothing was done: this view is being read";
 
+struct ViewedKeyspace {
+    KeyspaceId id;
+    bool is_retired = false, has_chunks = false;
+};
+
 // Reads the next items of a keyspace. Elements are found through their collection's key, so the
 // elements of deleted collections are skipped.
 class Slice {
 public:
-    Slice(KeyspaceId keyspace, bool only_scripts, const StandIns& lost)
-        : keyspace_(keyspace),
+    Slice(const ViewedKeyspace& viewed, const StandIns& lost)
+        : keyspace_(viewed.id),
+          has_chunks_(viewed.has_chunks),
           lost_(lost),
-          next_key_(only_scripts ? kv::script_key(keyspace, "") : Bytes()) {}
+          next_key_(viewed.is_retired ? kv::script_key(viewed.id, "") : Bytes()) {}
 
     // Returns the next cursor, which is empty at the end.
     Result<Bytes> read(port::EngineSnapshot& view, const Bytes& cursor) {
@@ -34,6 +41,7 @@ public:
         TRY(read_keys(view, kv::script_key(keyspace_, "")));
         return full() ? wire::Writer().bytes(next_key_).bytes(next_element_).take() : Bytes();
     }
+    bool has_stripes() const { return has_stripes_; }
     // The keys of the lost values come first, each behind a zero byte. No item begins with that, so
     // an earlier version refuses the slice, and does not call its backup complete.
     Bytes take_items() {
@@ -52,13 +60,26 @@ private:
         return fail(Errc::InvalidArgument, "invalid cursor");
     }
 
+    // A backup shows no trace of fragments. The gateway replaces the stripes.
+    void take_from_chunks(kv::Item& item) {
+        if (const auto present = chunk::present_in(item))
+            item.value = chunk::Size{present->bytes}.plain();
+        const auto place = chunk::address_in(chunk::Table::Chunk, item.key.view());
+        if (const auto stripe = place ? chunk::stripe_in(*place, item.value) : std::nullopt) {
+            has_stripes_ = true;
+            cost_ += stripe->bytes;
+        }
+    }
+
     Result<> add(const port::KeyValue& record) {
         if (lost_.contains(record.key)) {
             left_out_.u8(0).bytes(record.key.suffix(kv::kElementPrefixBytes));
             cost_ += record.value.size();
             return {};
         }
-        kv::encode(items_, TRY(kv::item_of(record.key, record.value)));
+        kv::Item item = TRY(kv::item_of(record.key, record.value));
+        if (has_chunks_) take_from_chunks(item);
+        kv::encode(items_, item);
         cost_ += kItemCost;
         return {};
     }
@@ -96,8 +117,12 @@ private:
                 const auto found =
                     TRY(view.scan(next_element_.view(), end.view(), kBackupViewsStep));
                 cost_ += kScanCost;
-                for (const auto& record : found)
+                for (const auto& record : found) {
                     TRY(add(record));
+                    if (!has_stripes_ || !full()) continue;
+                    next_element_ = key_behind(record.key);
+                    return {};
+                }
                 if (!kBackupViewsStep.reached_by(found)) break;
                 next_element_ = key_behind(found.back().key);
             }
@@ -107,6 +132,8 @@ private:
     }
 
     const KeyspaceId keyspace_;
+    const bool has_chunks_;
+    bool has_stripes_ = false;
     const StandIns& lost_;
     Bytes next_key_, next_element_;  // engine keys; the second is empty outside a collection
     wire::Writer items_{kBackupViewsSliceBytes + kBackupViewsStep.bytes};
@@ -148,24 +175,25 @@ private:
 
 struct ViewPart {
     Bytes next, content;
+    bool has_stripes = false;
 };
 
 // Errors: InvalidArgument for a wrong cursor or a value that contradicts itself, and the engine's.
-Result<ViewPart> read_part(port::EngineSnapshot& frozen, KeyspaceId keyspace, bool is_retired,
-                           int64_t step, const Bytes& cursor, const StandIns& lost) {
+Result<ViewPart> read_part(port::EngineSnapshot& frozen, const ViewedKeyspace& viewed, int64_t step,
+                           const Bytes& cursor, const StandIns& lost) {
     if (step == static_cast<int64_t>(kv::ViewStep::Read)) {
-        Slice slice(keyspace, is_retired, lost);
+        Slice slice(viewed, lost);
         ViewWithStandIns readable(frozen, lost);
         Bytes next = TRY(slice.read(readable, cursor));
-        return ViewPart{std::move(next), slice.take_items()};
+        return ViewPart{std::move(next), slice.take_items(), slice.has_stripes()};
     }
     const bool reads_keys = step == static_cast<int64_t>(kv::RdbStep::Keys);
-    if (reads_keys && is_retired) return ViewPart{};
+    if (reads_keys && viewed.is_retired) return ViewPart{};
     try {
         const CheckTrap trap;
         SnapshotRecords records(frozen);
-        kv::RdbSlice slice = reads_keys ? kv::read_rdb_keys(records, keyspace, cursor)
-                                        : kv::read_rdb_functions(records, keyspace);
+        kv::RdbSlice slice = reads_keys ? kv::read_rdb_keys(records, viewed.id, cursor)
+                                        : kv::read_rdb_functions(records, viewed.id);
         return ViewPart{std::move(slice.next), std::move(slice.content)};
     } catch (SnapshotRecords::Unreadable& unreadable) {
         return std::unexpected(std::move(unreadable.error));
@@ -186,6 +214,8 @@ BackupViews::BackupViews(Group& group, const Applier& applier)
 
 void BackupViews::serve(const Incoming& request) {
     const kv::Command& command = *request.command;
+    if (kv::is_backup_step(command, kv::NodeStep::CountViews))
+        return answer(request.origin, kv::Reply::number(std::ssize(views_)));
     const bool reads_rdb = kv::is_backup_step(command, kv::RdbStep::Keys) ||
                            kv::is_backup_step(command, kv::RdbStep::Functions);
     if (!reads_rdb && command.number >= static_cast<int64_t>(kv::CutStep::Hold))
@@ -239,15 +269,19 @@ kv::Reply BackupViews::open(int64_t number) {
 
 port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, int64_t step,
                                Bytes cursor) {
-    const KeyspaceId keyspace = group_.keyspace;
-    const bool is_retired = view->is_retired;
+    const auto known = group_.parts.host.known_catalogue();
+    const catalogue::Keyspace* own = known ? known->find(group_.keyspace) : nullptr;
+    // If the keyspace is unknown here, the gateway still must not pass a stripe on.
+    const ViewedKeyspace viewed{
+        group_.keyspace, view->is_retired,
+        own ? kv::is_chunks(own->facet()) : group_.parts.bulk_window != nullptr};
     const auto next = std::make_shared<Result<ViewPart>>();
     const Instant began = group_.now();
     for (Detours detours;;) {
         co_await group_.parts.engine.visit(
             group_.parts.shard, view->frozen,
             [=, lost = detours.stand_ins](port::EngineSnapshot& frozen) {
-                *next = read_part(frozen, keyspace, is_retired, step, cursor, lost);
+                *next = read_part(frozen, viewed, step, cursor, lost);
             });
         if (*next || !co_await group_.values->mend_next(next->error(), detours)) break;
     }
@@ -257,6 +291,7 @@ port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, int64_
         reply.items = {kv::Reply::bulk((*next)->next), kv::Reply::bulk((*next)->content),
                        kv::Reply::number((group_.now() - began) / microseconds(1)),
                        view->opened.items[0]};
+        if ((*next)->has_stripes) reply.items.resize(kv::kItemsOfStripedRead);
     } else {
         if (next->error().code != Errc::InvalidArgument && !group_.stopped())
             group_.note_damage("the engine cannot read its keys", next->error());

@@ -6,6 +6,7 @@
 #include "core/standby/orders.h"
 #include "core/store/calls.h"
 #include "facet/all/evaluate.h"
+#include "facet/chunk/calls.h"
 #include "service/replica/leader/evaluator.h"
 
 namespace asterias::replica {
@@ -202,6 +203,10 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation&& evaluation
         return Step::InLane;
     }
     round.bytes += bytes;
+    // The stream of changes puts the chunks back into an entry, which must still fit into a frame.
+    if (request.command->op == kv::Op::Call &&
+        request.command->number == std::to_underlying(chunk::Call::Place)) [[unlikely]]
+        round.bytes += chunk::kChunkBytes / 8;
     quota_.note(std::move(weight));
     if (!events.empty())
         Recorder::add(std::move(events),

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_set>
 
+#include "facet/chunk/stripe.h"
 #include "service/replica/values/mender.h"
 
 namespace asterias::replica {
@@ -18,7 +19,9 @@ constexpr uint16_t kMarksDatabase = UINT16_MAX;
 bool is_data_key(const Bytes& key) { return key[0] == static_cast<uint8_t>(kv::Space::Data); }
 
 int64_t counted(const Bytes& key, const Bytes& value) {
-    return value.empty() ? 0 : static_cast<int64_t>(kv::counted_bytes(key.view(), value.size()));
+    if (value.empty()) return 0;
+    return static_cast<int64_t>(
+        kv::counted_bytes(key.view(), chunk::whole_bytes(key.view(), value)));
 }
 
 bool covers(const std::vector<port::Span>& flushed, KeyspaceId keyspace, uint16_t database) {

@@ -1,0 +1,38 @@
+// sim/world/files/fragment_audit.h: looks at the simulated disks for `world trial=fragments`.
+// 1. Each fragment that a committed stripe names is on a disk, so none was acknowledged before it
+//    was stored, and none was freed too early.
+// 2. One disk of the first node is wiped now and then. In the end, its fragments are back.
+// 3. When all files are deleted, no fragment is left.
+#pragma once
+
+#include "service/fragment/names.h"
+#include "sim/world/cluster.h"
+
+namespace asterias::sim {
+
+inline constexpr const char* kSimDisks = "disk-a,disk-b";
+
+// The coroutines run on a node and end with its process. This object and `node` outlive them.
+class FragmentAudit {
+public:
+    FragmentAudit(Cluster& cluster, std::function<void(std::string)> breach)
+        : cluster_(cluster), breach_(std::move(breach)) {}
+
+    // Checks the stripes of one group.
+    port::Task<> check(node::Node& node, size_t number);
+    // Sets `is_whole` if all stripes have all fragments, and the codes of their buckets.
+    static port::Task<> await_repairs(node::Node& node, bool& is_whole);
+    static port::Task<> set_disks(node::Node& node, const char* disks);
+    void wipe_disk();
+    // Returns the path of any fragment on that machine, or an empty text.
+    std::string any_fragment_on(uint32_t machine) const;
+
+private:
+    bool is_stored(const std::string& cluster, const fragment::Name& name) const;
+
+    Cluster& cluster_;
+    const std::function<void(std::string)> breach_;
+    std::set<std::string> wiped_;  // paths without their disk
+};
+
+}  // namespace asterias::sim

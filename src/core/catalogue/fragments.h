@@ -1,0 +1,32 @@
+// core/catalogue/fragments.h: the section that says that nodes hold fragments of files outside
+// their groups (docs/internals/adr/0114-fragments.md). It is stored before the first fragment is.
+// Threading: values.
+#pragma once
+
+#include <algorithm>
+
+#include "core/catalogue/catalogue.h"
+
+namespace asterias::catalogue {
+
+struct FragmentUse {
+    static constexpr uint8_t kNoStripes = UINT8_MAX;
+
+    uint8_t survives = kNoStripes;  // the loss of more nodes than this may lose files
+    std::vector<NodeId> vacated{};  // no stripe names these nodes, and they accept no fragments
+    bool operator==(const FragmentUse&) const = default;
+    WIRE_FIELDS(survives, vacated)
+};
+
+inline std::optional<FragmentUse> fragment_use_of(const Catalogue& catalogue) {
+    const Bytes stored = catalogue.section(Section::Fragments);
+    if (stored.empty()) return std::nullopt;
+    return members::decode<FragmentUse>(stored).value_or(FragmentUse{0});
+}
+
+inline bool may_hold_fragments(const Catalogue& catalogue, NodeId node) {
+    const auto use = fragment_use_of(catalogue);
+    return use && std::ranges::count(use->vacated, node) == 0;
+}
+
+}  // namespace asterias::catalogue

@@ -1,0 +1,68 @@
+#include "port/volume.h"
+
+#include "port/co_try.h"
+
+namespace asterias::port {
+namespace {
+
+class PlainVolume final : public Volume {
+public:
+    PlainVolume(Disk& disk, std::string root) : disk_(disk), root_(std::move(root)) {}
+
+    Task<Result<>> make_folder(std::string path) override {
+        CO_TRY(co_await disk_.create_directories(whole(path)));
+        co_return co_await disk_.sync_directory(parent_of(path));
+    }
+    Task<Result<>> store(std::string path, Bytes content) override {
+        const std::string aside = whole(path) + std::string(kUnfinished);
+        std::ignore = co_await disk_.remove(aside);
+        const auto file = CO_TRY(co_await disk_.open(aside, OpenMode::Create));
+        std::vector<Bytes> pieces{std::move(content)};
+        CO_TRY(co_await file->write(0, std::move(pieces), Durability::Synced));
+        CO_TRY(co_await disk_.rename(aside, whole(path)));
+        co_return co_await disk_.sync_directory(parent_of(path));
+    }
+    Task<Result<Bytes>> load(std::string path, size_t bytes) override {
+        const auto file = CO_TRY(co_await disk_.open(whole(path), OpenMode::Read));
+        co_return co_await file->read(0, bytes);
+    }
+    Task<Result<std::vector<std::string>>> find(std::vector<std::string> paths) override {
+        std::vector<std::string> found;
+        for (std::string& path : paths) {
+            const auto file = co_await disk_.open(whole(path), OpenMode::Read);
+            if (file)
+                found.push_back(std::move(path));
+            else if (file.error().code != Errc::NotFound)
+                co_return std::unexpected(file.error());
+        }
+        co_return found;
+    }
+    Task<Result<std::vector<std::string>>> list(std::string folder) override {
+        return disk_.list(whole(folder));
+    }
+    Task<Result<>> remove(std::vector<std::string> paths) override {
+        for (const std::string& path : paths) {
+            const auto removed = co_await disk_.remove(whole(path));
+            if (!removed && removed.error().code != Errc::NotFound) co_return removed;
+        }
+        co_return Result<>();
+    }
+    Task<Result<Space>> space() override { return disk_.space(root_); }
+
+private:
+    std::string whole(const std::string& path) const { return root_ + "/" + path; }
+    std::string parent_of(const std::string& path) const {
+        return whole(path).substr(0, whole(path).rfind('/'));
+    }
+
+    Disk& disk_;
+    const std::string root_;
+};
+
+}  // namespace
+
+std::unique_ptr<Volume> Disk::volume(const VolumePlace& place) {
+    return std::make_unique<PlainVolume>(*this, place.root);
+}
+
+}  // namespace asterias::port

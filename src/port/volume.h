@@ -1,0 +1,32 @@
+// port/volume.h: a directory of small files that are written once, on a disk that may fail alone.
+// 1. Paths are relative to that directory. Errors are those of port/disk.h, and end no process.
+// 2. A disk that hangs delays only the tasks of its own volume.
+// Threading: as for its port::Disk. The volume outlives its tasks.
+#pragma once
+
+#include "port/disk.h"
+
+namespace asterias::port {
+
+class Volume {
+public:
+    // A crash during store() may leave a file with this suffix.
+    static constexpr std::string_view kUnfinished = ".part";
+
+    virtual ~Volume() = default;
+    // Creates the folder durably, unless it exists. Requires: its parent exists.
+    virtual Task<Result<>> make_folder(std::string path) = 0;
+    // Creates or replaces a file, atomically and durably. Zeros may follow the content. Requires:
+    // no other store() of that path is under way.
+    virtual Task<Result<>> store(std::string path, Bytes content) = 0;
+    // Returns up to that many first bytes of a file.
+    virtual Task<Result<Bytes>> load(std::string path, size_t bytes) = 0;
+    // Returns those of the paths that exist.
+    virtual Task<Result<std::vector<std::string>>> find(std::vector<std::string> paths) = 0;
+    virtual Task<Result<std::vector<std::string>>> list(std::string folder) = 0;
+    // A missing file is no error. A crash may bring the files back.
+    virtual Task<Result<>> remove(std::vector<std::string> paths) = 0;
+    virtual Task<Result<Space>> space() = 0;
+};
+
+}  // namespace asterias::port

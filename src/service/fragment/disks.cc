@@ -1,0 +1,312 @@
+#include "service/fragment/disks.h"
+
+#include <cmath>
+
+#include "base/hash.h"
+#include "base/text.h"
+#include "service/fragment/limits.def"
+#include "service/node/shard/options.h"
+#include "wire/text.h"
+
+namespace asterias::fragment {
+namespace {
+
+constexpr const char *kListOfDisks = "disks", *kMarkFile = "/asterias-fragments";
+constexpr Duration kOpeningTime = seconds(2), kHangingAfter = seconds(30);
+constexpr Duration kRestAfterIoError = seconds(60);
+constexpr size_t kDamagedKept = 10'000;
+
+}  // namespace
+
+// The journal and the engine may share the disk, and need the last reserve for themselves.
+bool Disks::Disk::has_room() const {
+    return is_listed && works() && space.available > port::default_reserve(space.total) * 3 / 2;
+}
+
+std::string Disks::top() const {
+    return "fragments-" + to_string(access_.identity().founding.cluster) + "-" +
+           to_string(access_.self());
+}
+
+// The list is stored before a new disk is used.
+port::Task<Result<>> Disks::follow_setting() {
+    port::Disk& home = access_.shard().disk();
+    const std::string& directory = access_.options().directory;
+    const auto shown = [&](const std::string& path) { return path == directory ? "." : path; };
+    const auto listed = wire::split_words(setting_.empty() ? "." : setting_, ",");
+    std::vector<std::string> paths = listed;
+    if (all_.empty()) {
+        const auto stored = co_await port::read_file(home, directory + "/" + kListOfDisks);
+        if (!stored && stored.error().code != Errc::NotFound)
+            co_return std::unexpected(stored.error());
+        recorded_ = stored.value_or(Bytes()).str();
+        std::ranges::move(wire::split_words(*recorded_, ","), std::back_inserter(paths));
+    }
+    for (const DiskPtr& disk : all_)
+        paths.push_back(shown(disk->path));
+    const std::string text = join_text(std::set(paths.begin(), paths.end()), ",");
+    if (text != recorded_)
+        CO_TRY(co_await port::replace_file(home, directory, kListOfDisks, Bytes::copy(text)));
+    recorded_ = text;
+    for (const std::string& path : paths)
+        if (const std::string root = path == "." ? directory : path;
+            std::ranges::count(all_, root, &Disk::path) == 0)
+            all_.push_back(std::make_shared<Disk>(root, home.volume({root, directory})));
+    for (const DiskPtr& disk : all_)
+        disk->is_listed =
+            std::ranges::count(listed, disk->path) + std::ranges::count(listed, shown(disk->path)) >
+            0;
+    co_return Result<>();
+}
+
+port::Task<> Disks::watch() {
+    if (std::exchange(is_following_, true)) co_return;
+    if (const auto followed = co_await follow_setting(); !followed)
+        log_.warn("the setting disks is not in force yet: " + followed.error().context);
+    is_following_ = false;
+    for (const DiskPtr& disk : std::vector(all_)) {
+        if (disk->error && !disk->is_listed) {
+            forget(disk);
+        } else if (disk->probed_since) {
+            disk->is_hanging = access_.now() > *disk->probed_since + kHangingAfter;
+            if (disk->is_hanging) note_error(*disk, {Errc::Timeout, "it does not answer"});
+        } else if (access_.now() >= disk->next_probe && !access_.closing()) {
+            access_.scope().spawn("fragment.probe", probe(disk));
+        }
+    }
+}
+
+port::Task<Result<>> Disks::open() {
+    const auto is_known = [](const DiskPtr& disk) { return disk->lock || disk->error; };
+    if (!is_open_) co_await watch();
+    for (const Instant end = access_.now() + kOpeningTime; !is_open_;) {
+        is_open_ = !all_.empty() && std::ranges::all_of(all_, is_known);
+        if (access_.closing() || access_.now() > end)
+            co_return fail(Errc::Unavailable, "the disks of the node are not open yet");
+        co_await access_.pause(milliseconds(2));
+    }
+    co_return Result<>();
+}
+
+port::Task<> Disks::probe(DiskPtr disk) {
+    disk->probed_since = access_.now();
+    const Result<> examined = co_await examine(disk);
+    disk->probed_since.reset();
+    disk->is_hanging = false;
+    if (examined || (examined.error().code == Errc::Limit && disk->lock)) co_return;
+    note_error(*disk, examined.error());
+    disk->lock.reset();  // so that the disk can be unmounted
+}
+
+port::Task<Result<>> Disks::examine(DiskPtr disk) {
+    port::Volume& volume = *disk->volume;
+    auto mark = co_await volume.load(top() + kMarkFile, sizeof(uint64_t));
+    if (!mark && mark.error().code != Errc::NotFound) co_return std::unexpected(mark.error());
+    if (mark && *mark == disk->mark && disk->works()) {
+        disk->space = CO_TRY(co_await volume.space());
+        co_return Result<>();
+    }
+    CO_TRY(co_await volume.make_folder(top()));
+    disk->space = CO_TRY(co_await volume.space());
+    disk->lock.reset();
+    auto lock = CO_TRY(access_.shard().disk().lock(disk->path + "/" + top() + "/lock"));
+    // A disk that has failed must prove that it takes writes. A full one is still read.
+    if (!mark || disk->error) {
+        const Bytes fresh =
+            mark.value_or(Bytes::copy(big_endian(access_.shard().entropy().next())));
+        const auto stored = co_await volume.store(top() + kMarkFile, fresh);
+        if (!stored && (!mark || stored.error().code != Errc::NoSpace)) co_return stored;
+        mark = fresh;
+    }
+    disk->lock = std::move(lock);
+    disk->mark = *mark;
+    disk->folders.clear();
+    disk->error.reset();
+    ++epoch_;
+    log_.info("the disk " + disk->path + " is open for the fragments of files");
+    co_return Result<>();
+}
+
+void Disks::note_error(Disk& disk, const Error& error) {
+    if (error.code == Errc::Io) disk.next_probe = access_.now() + kRestAfterIoError;
+    if (std::exchange(disk.error, error.context)) return;
+    ++epoch_;
+    log_.error("the disk " + disk.path + " has failed: " + error.context);
+}
+
+void Disks::forget(const DiskPtr& disk) {
+    if (disk->is_listed || std::erase(all_, disk) == 0) return;
+    disk->lock.reset();
+    ++epoch_;
+    log_.info("the disk " + disk->path + " is no longer used for fragments");
+}
+
+// This is rendezvous hashing, weighted by size. A disk that is being drained comes first, so that a
+// reader cannot miss a fragment on both ends of its move. A disk that has failed comes last.
+std::vector<Disks::DiskPtr> Disks::order_for(const Name& name) const {
+    std::multimap<std::tuple<bool, bool, double>, DiskPtr> ranked;
+    for (const DiskPtr& disk : all_) {
+        if (!disk->lock || disk->is_hanging) continue;
+        const uint64_t hash = stable_hash(disk->mark.str() + big_endian(name.fragment.nonce));
+        const double chance = std::ldexp(static_cast<double>(hash | 1), -64);
+        const double rank = -std::log(chance) / static_cast<double>(disk->space.total | 1);
+        ranked.emplace(std::tuple(!disk->works(), disk->is_listed, rank), disk);
+    }
+    std::vector<DiskPtr> order;
+    order.reserve(ranked.size());
+    for (auto& [rank, disk] : ranked)
+        order.push_back(std::move(disk));
+    return order;
+}
+
+port::Task<Result<>> Disks::store_on(DiskPtr disk, Name name, Bytes content) {
+    if (!disk->folders.contains(name.folder())) {
+        CO_TRY(co_await disk->volume->make_folder(top() + "/" + name.folder().text()));
+        disk->folders.insert(name.folder());
+    }
+    disk->space.available -= std::min(disk->space.available, name.bytes);
+    CO_TRY(co_await disk->volume->store(path_of(name), std::move(content)));
+    damaged_.erase({disk->path, name.fragment.nonce});
+    co_return Result<>();
+}
+
+port::Task<Result<>> Disks::store(Name name, Bytes content, DiskPtr except) {
+    CO_TRY(co_await open());
+    const std::string path = path_of(name);
+    if (!writing_.insert(path).second)
+        co_return fail(Errc::Unavailable, "the fragment is being written already");
+    Result<> stored =
+        fail(Errc::NoSpace, "node " + to_string(access_.self()) + " has no disk with room");
+    const std::vector<DiskPtr> order = order_for(name);
+    for (const DiskPtr& disk : order) {
+        if (disk == except || !disk->has_room() || disk->writes >= kDiskRequestsMax) continue;
+        ++disk->writes;
+        stored = co_await store_on(disk, name, content);
+        --disk->writes;
+        if (stored) break;
+        if (stored.error().code == Errc::NoSpace)
+            disk->space.available = 0;
+        else if (stored.error().code != Errc::Limit)
+            note_error(*disk, stored.error());
+    }
+    for (const DiskPtr& disk : order)
+        if (stored && damaged_.contains({disk->path, name.fragment.nonce}))
+            std::ignore = co_await remove(disk, std::vector(1, name));
+    writing_.erase(path);
+    co_return stored;
+}
+
+// A damaged file stays until a good one has replaced it, because the fault may be in the memory.
+port::Task<Result<Bytes>> Disks::load_from(DiskPtr disk, Name name) {
+    const size_t bytes = std::min(name.bytes, chunk::kStoredBytesMost);
+    const bool was_written = writing_.contains(path_of(name));
+    auto content = co_await disk->volume->load(path_of(name), bytes);
+    if (content && name.matches(*content))
+        damaged_.erase({disk->path, name.fragment.nonce});
+    else if (!content && content.error().code == Errc::Limit)
+        content = fail(Errc::Unavailable, content.error().context);
+    else if (content || content.error().code != Errc::NotFound) {
+        const std::string what = "the fragment " + disk->path + "/" + path_of(name) + " is damaged";
+        if (damaged_.size() >= kDamagedKept)
+            note_error(*disk, {Errc::Io, "too many of its fragments are damaged"});
+        else if (!was_written && !writing_.contains(path_of(name)) &&
+                 damaged_.emplace(disk->path, name.fragment.nonce).second)
+            log_.warn(what);
+        content = fail(Errc::NotFound, what);
+    }
+    co_return content;
+}
+
+port::Task<Result<Bytes>> Disks::load(Name name) {
+    CO_TRY(co_await open());
+    for (const DiskPtr& disk : order_for(name)) {
+        auto content = co_await load_from(disk, name);
+        if (content || content.error().code != Errc::NotFound) co_return content;
+    }
+    // The fragment may come back with its disk, so a backup must not leave the chunk out.
+    const bool is_certain = std::ranges::all_of(all_, &Disk::works);
+    co_return fail(is_certain ? Errc::NotFound : Errc::Unavailable,
+                   "node " + to_string(access_.self()) + " lacks its fragment");
+}
+
+port::Task<Result<Bytes>> Disks::find(std::vector<Name> names) {
+    CO_TRY(co_await open());
+    std::string flags(names.size(), 0);
+    for (const DiskPtr& disk : working()) {
+        std::map<std::string, size_t> positions;
+        std::vector<std::string> paths;
+        for (size_t i = 0; i < names.size(); ++i)
+            if (flags[i] == 0 && !damaged_.contains({disk->path, names[i].fragment.nonce}))
+                positions[paths.emplace_back(path_of(names[i]))] = i;
+        const auto found = co_await disk->volume->find(std::move(paths));
+        if (!found && found.error().code != Errc::Limit) note_error(*disk, found.error());
+        if (!found) co_return fail(Errc::Unavailable, found.error().context);
+        for (const std::string& path : *found)
+            flags[positions[path]] = 1;
+    }
+    co_return Bytes::copy(flags);
+}
+
+std::vector<Disks::DiskPtr> Disks::working() const {
+    std::vector<DiskPtr> disks = order_for({});
+    std::erase_if(disks, std::not_fn(&Disk::works));
+    return disks;
+}
+
+port::Task<Result<std::vector<Folder>>> Disks::folders_on(DiskPtr disk) {
+    const auto entries = CO_TRY(co_await disk->volume->list(top()));
+    std::vector<Folder> folders;
+    for (const std::string& entry : entries)
+        if (const auto folder = Folder::named(entry)) folders.push_back(*folder);
+    co_return folders;
+}
+
+port::Task<Result<std::vector<Name>>> Disks::names_in(DiskPtr disk, Folder folder) {
+    constexpr std::string_view kUnfinished = port::Volume::kUnfinished;
+    const std::string parent = top() + "/" + folder.text();
+    const auto files = co_await disk->volume->list(parent);
+    std::vector<Name> names;
+    if (!files && files.error().code == Errc::NotFound) co_return names;
+    if (!files) co_return std::unexpected(files.error());
+    for (const std::string& file : *files) {
+        if (const auto name = Name::of_file(folder, file, access_.self())) names.push_back(*name);
+        if (!file.ends_with(kUnfinished)) continue;
+        const std::string path = parent + "/" + file.substr(0, file.size() - kUnfinished.size());
+        if (!writing_.insert(path).second) continue;
+        std::ignore =
+            co_await disk->volume->remove(std::vector(1, path + std::string(kUnfinished)));
+        writing_.erase(path);
+    }
+    co_return names;
+}
+
+port::Task<Result<>> Disks::remove(DiskPtr disk, std::vector<Name> names) {
+    if (!disk->works())
+        co_return fail(Errc::Unavailable, "the disk " + disk->path + " is not in use");
+    std::vector<std::string> paths;
+    for (const Name& name : names) {
+        paths.push_back(path_of(name));
+        damaged_.erase({disk->path, name.fragment.nonce});
+    }
+    const auto removed = co_await disk->volume->remove(std::move(paths));
+    if (!removed) note_error(*disk, removed.error());
+    co_return removed;
+}
+
+bool Disks::has_room() const { return std::ranges::any_of(all_, &Disk::has_room); }
+
+std::vector<DiskReport> Disks::reports() const {
+    std::vector<DiskReport> all;
+    for (const DiskPtr& disk : all_) {
+        if (!disk->lock && !disk->error) continue;
+        const char* state = disk->error        ? "failed"
+                            : !disk->is_listed ? "draining"
+                            : disk->has_room() ? "serving"
+                                               : "full";
+        all.push_back({access_.self().value, disk->path, state, disk->space.total,
+                       disk->space.available, disk->error});
+    }
+    return all;
+}
+
+}  // namespace asterias::fragment

@@ -1,0 +1,18 @@
+// service/fragment/erasure.h: a Reed-Solomon code with a Cauchy matrix, by ISA-L
+// (docs/internals/adr/0115-isa-l.md). With one data fragment, all fragments are plain copies.
+// Threading: pure functions.
+#pragma once
+
+#include <vector>
+
+#include "facet/chunk/code.h"
+
+namespace asterias::fragment {
+
+// Returns code.width() fragments of equal size. Requires: `whole` is not empty.
+std::vector<Bytes> split(const Bytes& whole, chunk::Code code);
+// Returns the first `bytes` bytes of what was split. A missing fragment is empty.
+// Requires: at least code.data fragments are there.
+Bytes join(std::vector<Bytes> fragments, chunk::Code code, size_t bytes);
+
+}  // namespace asterias::fragment

@@ -1,0 +1,72 @@
+// service/fragment/keeper.h: what each node does for its own fragments in the background. It frees
+// the dead ones, drains disks, reads all fragments now and then, and rebuilds damaged ones.
+// A fragment is freed only if all of this holds (docs/internals/adr/0114-fragments.md):
+// 1. Its group has answered a linearizable read with Verdict::Dead, or was removed.
+// 2. After that answer, the group's leader had no view of a backup open.
+// 3. The readers of the stream have passed that answer, or too many bytes wait for them.
+// Only the first is needed for safety. Without the others, a backup would have to begin again.
+// Threading: shard 0.
+#pragma once
+
+#include "service/fragment/disks.h"
+#include "service/fragment/stripes.h"
+
+namespace asterias::node {
+struct RepairOptions;
+}  // namespace asterias::node
+
+namespace asterias::fragment {
+
+class Keeper {
+public:
+    // The referenced objects outlive this one.
+    Keeper(node::ClusterAccess& access, Disks& disks, Stripes& stripes,
+           const node::RepairOptions& options)
+        : access_(access), disks_(disks), stripes_(stripes), options_(options) {}
+
+    // Spawns the tasks, which run until the node closes.
+    void start();
+    void note_garbage(const Blobs& blobs);
+    // The fragment was asked for, and is missing or damaged.
+    void note_missing(const Name& name);
+
+private:
+    using DiskPtr = Disks::DiskPtr;
+    struct Due {
+        Instant at{};
+        std::set<uint64_t> blobs{};  // empty for all
+    };
+    struct Condemned {
+        GroupId group;
+        LogIndex index;  // they were dead at this entry
+        uint64_t era;
+        DiskPtr disk;
+        std::vector<Name> names;
+    };
+
+    void schedule(Folder folder, Due due);
+    port::Task<> run_sweeps();
+    port::Task<Result<>> sweep(Folder folder, std::set<uint64_t> blobs);
+    port::Task<Result<>> judge(DiskPtr disk, std::vector<Name> names);
+    port::Task<> withdraw_offer(Name name);
+    port::Task<> free_released();
+    port::Task<> run_drains();
+    port::Task<Result<size_t>> drain(DiskPtr disk);
+    port::Task<> run_scrubs();
+    port::Task<Result<>> scrub(DiskPtr disk);
+    port::Task<> rebuild_missing();
+    port::Task<Result<>> rebuild(Name name);
+
+    node::ClusterAccess& access_;
+    Disks& disks_;
+    Stripes& stripes_;
+    const node::RepairOptions& options_;
+    std::map<Folder, Due> due_;
+    std::vector<Condemned> condemned_;                         // the oldest first
+    std::set<std::pair<std::string, uint64_t>> is_condemned_;  // the disk's path, and the nonce
+    uint64_t condemned_bytes_ = 0;
+    std::map<uint64_t, Instant> offered_since_;  // by nonce
+    std::map<uint64_t, Name> missing_;           // by nonce
+};
+
+}  // namespace asterias::fragment

@@ -1,0 +1,80 @@
+// service/fragment/names.h: the names of fragments on a disk, and the calls between nodes
+// (docs/internals/formats/files.md). Threading: values.
+#pragma once
+
+#include "facet/chunk/stripe.h"
+
+namespace asterias::fragment {
+
+// The fragments of a blob lie in one folder for each group.
+struct Folder {
+    static constexpr uint64_t kOfGroup = 64;
+
+    GroupId group{};
+    uint64_t number = 0;
+
+    static Folder of(GroupId group, uint64_t blob);
+    static std::optional<Folder> named(std::string_view text);
+    std::string text() const;
+    auto operator<=>(const Folder&) const = default;
+};
+
+// Says all that is needed to find a fragment, to check it, and to ask its group about it.
+struct Name {
+    GroupId group{};
+    chunk::ChunkAddress place{};
+    chunk::Fragment fragment{};
+    uint64_t bytes = 0;
+
+    // Returns nullopt unless path() gives exactly this file in this folder.
+    static std::optional<Name> of_file(Folder folder, std::string_view file, NodeId holder);
+    Folder folder() const { return Folder::of(group, place.blob); }
+    std::string path() const;
+    bool matches(const Bytes& content) const;
+    WIRE_FIELDS(group, place, fragment, bytes)
+};
+
+struct Chunk {
+    GroupId group{};
+    chunk::ChunkAddress place{};
+
+    Name name_of(const chunk::Stripe& stripe, size_t position) const {
+        return {group, place, stripe.fragments[position], stripe.fragment_bytes()};
+    }
+};
+
+inline constexpr std::string_view kCallPrefix = "fragment-";
+inline constexpr std::string_view kStoreCall = "fragment-store";    // ToStore -> nothing
+inline constexpr std::string_view kLoadCall = "fragment-load";      // ToLoad -> the bytes
+inline constexpr std::string_view kFindCall = "fragment-find";      // Names -> 0 or 1 for each
+inline constexpr std::string_view kSweepCall = "fragment-sweep";    // Blobs -> nothing
+inline constexpr std::string_view kReportCall = "fragment-report";  // nothing -> NodeReport
+inline constexpr std::string_view kStatusCall = "fragment-status";  // 1 to count anew -> Status
+
+struct ToStore {
+    Name name{};
+    Bytes content{};
+    WIRE_FIELDS(name, content)
+};
+struct ToLoad {
+    Name name{};
+    ByteRange part{};
+    WIRE_FIELDS(name, part.offset, part.bytes)
+};
+struct Names {
+    std::vector<Name> all{};
+    WIRE_FIELDS(all)
+};
+struct Blobs {
+    GroupId group{};
+    std::vector<uint64_t> all{};
+    WIRE_FIELDS(group, all)
+};
+
+template <typename T>
+Result<T> message_in(const Bytes& payload) {
+    if (auto message = members::decode<T>(payload)) return std::move(*message);
+    return fail(Errc::InvalidArgument, "a message about fragments is malformed");
+}
+
+}  // namespace asterias::fragment

@@ -1,0 +1,93 @@
+#include "service/fragment/plan.h"
+
+#include "base/hash.h"
+
+namespace asterias::fragment {
+namespace {
+
+size_t count_with(const Holders& holders, bool Holder::* property) {
+    return static_cast<size_t>(std::ranges::count(holders, true, property));
+}
+
+// A node that is not listed was removed.
+Holder holder_of(const Holders& holders, NodeId node) {
+    const auto found = std::ranges::find(holders, node, &Holder::node);
+    return found == holders.end() ? Holder{node, {}, Holder::Presence::Lost, false, false} : *found;
+}
+
+// Finds a node for each fragment that is gone or has to leave. Returns false if one finds none.
+bool find_targets(const chunk::Row& row, const std::vector<bool>& is_there, const Holders& holders,
+                  std::vector<NodeId>& targets) {
+    std::vector<NodeId> staying;
+    std::vector<size_t> homeless;
+    for (size_t i = 0; i < targets.size(); ++i) {
+        const Holder holder = holder_of(holders, row.stripe.value().fragments[i].node);
+        const bool stays =
+            holder.is_active && (is_there[i] || holder.presence == Holder::Presence::Down);
+        if (!stays && holder.accepts) targets[i] = holder.node;
+        stays || holder.accepts ? staying.push_back(holder.node) : homeless.push_back(i);
+    }
+    const auto spares = choose(holders, row.place, homeless.size(), staying);
+    for (size_t i = 0; i < spares.size(); ++i)
+        targets[homeless[i]] = spares[i];
+    return spares.size() == homeless.size();
+}
+
+}  // namespace
+
+std::vector<NodeId> choose(const Holders& holders, chunk::ChunkAddress place, size_t count,
+                           std::vector<NodeId> taken) {
+    std::map<std::string, size_t> in_zone;
+    std::vector<std::pair<uint64_t, const Holder*>> free;
+    const std::string seed = big_endian(place.blob) + big_endian(place.index);
+    for (const Holder& holder : holders)
+        if (std::ranges::count(taken, holder.node) > 0)
+            ++in_zone[holder.zone];
+        else if (holder.accepts)
+            free.emplace_back(stable_hash(seed + big_endian(holder.node.value)), &holder);
+    std::vector<NodeId> chosen;
+    while (chosen.size() < count && !free.empty()) {
+        const auto best = std::ranges::min_element(free, {}, [&](const auto& one) {
+            return std::pair(in_zone[one.second->zone], one.first);
+        });
+        chosen.push_back(best->second->node);
+        ++in_zone[best->second->zone];
+        free.erase(best);
+    }
+    return chosen;
+}
+
+chunk::Code possible_code(const Holders& holders, chunk::Code wanted) {
+    const size_t accepting = count_with(holders, &Holder::accepts);
+    const size_t needed = count_with(holders, &Holder::is_active) > 1 ? 2 : 1;
+    return accepting < needed ? chunk::Code() : wanted.within(accepting);
+}
+
+Plan plan_for(const chunk::Row& row, const std::vector<bool>& is_there, chunk::Code wanted,
+              const Holders& holders) {
+    const chunk::Code present = row.stripe ? row.stripe->code : chunk::Code();
+    const chunk::Code ideal =
+        wanted.within(std::max<size_t>(count_with(holders, &Holder::is_active), 1));
+    Plan plan{.code = possible_code(holders, wanted)};
+    plan.margin = static_cast<int>(std::ranges::count(is_there, true)) - present.data;
+    plan.is_degraded = row.stripe && plan.margin < ideal.parity;
+    if (plan.margin < 0) return plan;
+    if (present != ideal && plan.code == ideal) plan.step = Plan::Step::Recode;
+    if (!row.stripe || plan.step == Plan::Step::Recode) return plan;
+    plan.targets.resize(is_there.size());
+    const bool are_all_placed = find_targets(row, is_there, holders, plan.targets);
+    const bool has_target = std::ranges::count(plan.targets, NodeId()) < std::ssize(plan.targets);
+    if (has_target || row.stripe->wanted != wanted)
+        plan.step = Plan::Step::Rebuild;
+    else if (!are_all_placed && plan.margin == 0 && plan.code.parity > 0)
+        plan.step =
+            Plan::Step::Recode;  // a narrower code takes more space, so it is the last resort
+    return plan;
+}
+
+chunk::Code safer_of(chunk::Code one, chunk::Code other) {
+    if (one.is_log() || other.is_log()) return {};
+    return {std::min(one.data, other.data), std::max(one.parity, other.parity)};
+}
+
+}  // namespace asterias::fragment

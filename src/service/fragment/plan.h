@@ -1,0 +1,46 @@
+// service/fragment/plan.h: where the fragments of a chunk go, and what a stripe needs.
+// Threading: pure functions.
+#pragma once
+
+#include "facet/chunk/stripe.h"
+
+namespace asterias::fragment {
+
+struct Holder {
+    enum class Presence : uint8_t { Up, Down, Lost };  // Lost: down for longer than replace-after
+
+    NodeId node{};
+    std::string zone{};
+    Presence presence = Presence::Up;
+    bool is_active = true;  // false while it is drained or removed
+    bool accepts = true;    // it is up and active, and has a disk with room
+};
+using Holders = std::vector<Holder>;
+
+// Returns up to `count` nodes that accept fragments and are not `taken`. Each comes from the zone
+// that has the fewest so far. Different chunks prefer different nodes.
+std::vector<NodeId> choose(const Holders& holders, chunk::ChunkAddress place, size_t count,
+                           std::vector<NodeId> taken = {});
+// Returns the code that the nodes can take now. That is the log if a stripe would not survive the
+// loss of a node, unless the cluster has only one.
+chunk::Code possible_code(const Holders& holders, chunk::Code wanted);
+
+struct Plan {
+    enum class Step : uint8_t {
+        None,
+        Rebuild,  // the code stays, and `targets` get fragments
+        Recode,   // the chunk is stored anew with `code`
+    };
+    Step step = Step::None;
+    chunk::Code code{};
+    std::vector<NodeId> targets{};  // by position, or 0 where the fragment stays as it is
+    int margin = 0;                 // further fragments that may be lost; negative if unreadable
+    bool is_degraded = false;       // the margin is below what the cluster could give
+};
+// `is_there` says for each fragment whether its node has answered that it has the fragment.
+Plan plan_for(const chunk::Row& row, const std::vector<bool>& is_there, chunk::Code wanted,
+              const Holders& holders);
+// A blob that several buckets share gets the code that needs the fewest nodes to be read.
+chunk::Code safer_of(chunk::Code one, chunk::Code other);
+
+}  // namespace asterias::fragment

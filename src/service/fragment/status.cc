@@ -1,0 +1,172 @@
+#include "service/fragment/status.h"
+
+#include "core/catalogue/fragments.h"
+#include "core/catalogue/nodes.h"
+#include "core/site/phase.h"
+#include "facet/file/codes.h"
+#include "service/fragment/stripes.h"
+
+namespace asterias::fragment {
+namespace {
+
+using admin::FindingCode;
+
+std::string mebibytes_text(uint64_t bytes) {
+    return std::to_string(std::max<uint64_t>(bytes >> 20, 1)) + " MiB of files";
+}
+
+// The rows must keep their majority through as many failures as the fragments survive.
+uint32_t replicas_for(chunk::Code code) { return 2 * uint32_t{code.parity} + 1; }
+
+Result<> check_code(const catalogue::Catalogue& known, chunk::Code code) {
+    if (known.level < kv::Level::Histories)
+        return fail(Errc::Conflict,
+                    "codes need all nodes at this version. First run asterias upgrade finalize");
+    TRY(site::expect_primary(known));
+    if (code.data < 2) return {};
+    const auto active = std::ranges::count_if(known.nodes, &catalogue::Member::active);
+    const size_t needed = std::max<size_t>(code.width(), replicas_for(code));
+    if (std::cmp_less(active, needed))
+        return fail(Errc::Conflict,
+                    "the code " + text_of(code) + " needs " + std::to_string(needed) +
+                        " active nodes, and the cluster has " + std::to_string(active) +
+                        ". Add nodes, or choose the code copies");
+    return {};
+}
+
+// Chunk groups that are created later take the number of replicas from the first one.
+port::Task<Result<>> add_replicas(node::ClusterAccess& access, uint32_t copies) {
+    CO_TRY(co_await access.ask_or_create_facet(chunk::measure(0), kGroupTime));
+    const node::ClusterAccess::Change raise =
+        [copies](const catalogue::Catalogue& known) -> Result<catalogue::Catalogue> {
+        catalogue::Catalogue next = known;
+        for (const catalogue::Keyspace& own : known.keyspaces)
+            if ((own.facet() == kv::Facet::Files || kv::is_chunks(own.facet())) &&
+                own.copies < copies)
+                next = TRY(with_copies(next, own.name, copies));
+        return next;
+    };
+    CO_TRY(co_await access.change_catalogue(raise));
+    co_return Result<>();
+}
+
+std::string promise_of(chunk::Code code) {
+    const std::string converts = " Existing files are converted in the background.";
+    if (code.is_log())
+        return "Files lie in the data directories, with the replicas of @files." + converts;
+    if (code.data == 1)
+        return "Large files are written once to each of up to three nodes." + converts;
+    return "Large files survive the loss of " + std::to_string(code.parity) +
+           (code.parity == 1 ? " node" : " nodes") +
+           ". If more are lost, asterias recover cannot bring these files back, so keep backups." +
+           converts;
+}
+
+void add_disk_finding(const DiskReport& disk, std::vector<admin::Finding>& all) {
+    if (disk.error)
+        all.emplace_back(
+            FindingCode::FileDiskFailed, "the disk " + disk.path + " has failed: " + *disk.error,
+            "Its fragments are rebuilt from the other nodes. Replace the disk and create "
+            "that directory on it, or take the directory out of the setting disks.");
+    else if (disk.state == "draining")
+        all.emplace_back(
+            FindingCode::FileDiskDraining,
+            "the fragments in " + disk.path + " are moving to the node's other disks",
+            "Keep the disk until this finding is gone. The other disks need room for its "
+            "fragments.");
+    else if (disk.state == "full")
+        all.emplace_back(FindingCode::FileDiskFull,
+                         "the disk " + disk.path + " has no room for more fragments",
+                         "Delete files, or add a directory to the setting disks of this node.");
+}
+
+}  // namespace
+
+port::Task<Result<Status>> ask_status(node::ClusterAccess& access, bool counts_anew) {
+    if (access.catalogue()->level < kv::Level::Histories) co_return Status();
+    kv::Command any{.op = kv::Op::Version, .keys = {Bytes::literal(catalogue::kRecordKey)}};
+    const auto outcome = CO_TRY(co_await ask_group(access, kSystemGroup, std::move(any)));
+    const Bytes payload = Bytes::literal(counts_anew ? "1" : "");
+    const auto answer =
+        co_await call_holder(access, outcome.evidence.leader, kStatusCall, payload, seconds(10));
+    if (!answer) co_return fail(Errc::Unavailable, answer.error().context);
+    co_return admin::from_text<Status>(answer->view());
+}
+
+port::Task<Result<Status>> describe(node::ClusterAccess& access) {
+    Status status = CO_TRY(co_await ask_status(access));
+    if (access.catalogue()->level < kv::Level::Histories) co_return status;
+    const file::Codes codes = CO_TRY(co_await ask_files(access, file::ReadCodes{true}));
+    for (const auto& [bucket, code] : codes.buckets)
+        status.buckets.push_back({bucket, text_of(code)});
+    std::vector<Bytes> elements;
+    for (const uint64_t blob : std::exchange(status.census.unreadable_blobs, {}))
+        elements.push_back(Bytes::copy(kv::key_of(chunk::Table::Chunk, blob)));
+    if (elements.empty()) co_return status;
+    const node::Feature* files = access.features().of(kv::keyspace_name(kv::Facet::Files));
+    status.unreadable_files = CO_TRY(co_await files->find_owners(access, std::move(elements)));
+    co_return status;
+}
+
+port::Task<Result<std::string>> set_code(node::ClusterAccess& access, std::string bucket,
+                                         std::string name) {
+    const auto code = chunk::code_in(name);
+    if (!code)
+        co_return fail(
+            Errc::InvalidArgument,
+            "a code is log, copies, or DATA+PARITY such as 2+1, with 2 to 12 fragments of "
+            "data and 1 to 3 of parity");
+    CO_TRY(check_code(*access.catalogue(), *code));
+    kv::Command change = file::command_of(file::SetCode{bucket, *code});
+    const kv::Reply reply = CO_TRY(co_await access.ask_facet(std::move(change), kGroupTime));
+    if (reply.kind != kv::Reply::Kind::Bulk)
+        co_return fail(Errc::NotFound,
+                       "there is no such bucket. asterias file ls lists the buckets");
+    if (!code->is_log()) CO_TRY(co_await announce_use(access, code->parity));
+    if (code->data < 2 || code->parity < 2) co_return promise_of(*code);
+    CO_TRY(co_await add_replicas(access, replicas_for(*code)));
+    co_return promise_of(*code) + " The keyspaces of all files get at least " +
+        std::to_string(replicas_for(*code)) + " replicas.";
+}
+
+std::string survival_text(uint64_t nodes) {
+    if (nodes == 0) return "no further failure of a node or disk";
+    return "the failure of " + std::to_string(nodes) + (nodes == 1 ? " more node" : " more nodes");
+}
+
+std::vector<admin::Finding> findings_of(const Status& status) {
+    std::vector<admin::Finding> all;
+    for (const DiskReport& disk : status.disks)
+        add_disk_finding(disk, all);
+    const Census& census = status.census;
+    const std::string progress =
+        status.obstacle ? "The work waits, because " + *status.obstacle + "."
+        : census.bytes_left > 0
+            ? "The rebuild will take about " + std::to_string(status.seconds_left) + " s."
+            : "";
+    if (census.unreadable_bytes > 0)
+        all.emplace_back(
+            FindingCode::FilesUnreadable,
+            mebibytes_text(census.unreadable_bytes) +
+                " cannot be read, because too many fragments are missing",
+            "Start the nodes that are down, and bring back failed disks. If they are lost, "
+            "delete or restore the files that asterias storage status names.");
+    if (census.degraded_bytes > 0)
+        all.emplace_back(
+            FindingCode::FilesDegraded,
+            mebibytes_text(census.degraded_bytes) + " lack fragments, and survive " +
+                survival_text(census.survives.value_or(0)),
+            !progress.empty()
+                ? progress
+                : "Start the nodes that are down, or add nodes or disks. The fragments of a "
+                  "node that stays down are rebuilt after replace-after.");
+    else if (census.bytes_left > 0 || status.converting)
+        all.emplace_back(FindingCode::FilesMoving,
+                         "files are moving to other nodes, or getting the code of their bucket",
+                         progress.empty()
+                             ? "Nothing to do: asterias storage status shows the progress."
+                             : progress);
+    return all;
+}
+
+}  // namespace asterias::fragment

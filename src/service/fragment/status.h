@@ -1,0 +1,71 @@
+// service/fragment/status.h: the state of the disks and stripes, for operators (GET /v1/storage).
+// Threading: values, and shard 0 for the tasks, which `access` outlives.
+#pragma once
+
+#include "service/cluster/access.h"
+#include "wire/admin/findings.h"
+
+namespace asterias::fragment {
+
+struct DiskReport {
+    uint64_t node = 0;
+    std::string path{};
+    std::string state{};  // serving, full, draining or failed
+    uint64_t total_bytes = 0, available_bytes = 0;
+    std::optional<std::string> error{};
+    JSON_FIELDS(node, path, state, total_bytes, available_bytes, error)
+};
+
+struct NodeReport {
+    uint64_t epoch = 0;       // changes whenever the node may have lost a fragment
+    uint64_t changes = 0;     // counts the stripes that it has written or deleted
+    uint64_t detours = 0;     // counts the chunks that it had to send through the log
+    uint64_t generation = 0;  // of the oldest catalogue by which it still writes stripes
+    bool has_room = false;
+    std::vector<DiskReport> disks{};
+    JSON_FIELDS(epoch, changes, detours, generation, has_room, disks)
+};
+
+// The result of looking for all fragments.
+struct Census {
+    uint64_t bytes = 0, stored_bytes = 0;  // of all striped chunks, and of their fragments
+    // The further nodes that may fail without making a readable chunk unreadable.
+    std::optional<uint64_t> survives{};
+    uint64_t degraded_bytes = 0, unreadable_bytes = 0;
+    uint64_t bytes_left = 0;                   // of the chunks that are to be rebuilt or moved
+    std::vector<uint64_t> unreadable_blobs{};  // the first ones
+    JSON_FIELDS(bytes, stored_bytes, survives, degraded_bytes, unreadable_bytes, bytes_left,
+                unreadable_blobs)
+};
+
+struct Status {
+    struct Bucket {
+        std::string name{}, code{};
+        JSON_FIELDS(name, code)
+    };
+    std::vector<Bucket> buckets{};
+    std::vector<DiskReport> disks{};
+    Census census{};
+    bool counted = true;  // no node or disk has changed since the census began
+    bool current = true;  // nor has any file
+    bool converting = false;
+    uint64_t seconds_left = 0;  // for census.bytes_left
+    std::optional<std::string> obstacle{};
+    std::vector<std::string> unreadable_files{};  // the first ones
+    JSON_FIELDS(buckets, disks, census, counted, current, converting, seconds_left, obstacle,
+                unreadable_files)
+};
+
+// Asks the node that mends the stripes. The answer has no names of buckets or files.
+port::Task<Result<Status>> ask_status(node::ClusterAccess& access, bool counts_anew = false);
+// The same with these names.
+port::Task<Result<Status>> describe(node::ClusterAccess& access);
+// Gives a bucket the code of that name, and returns what the operator should know about it.
+// Errors: InvalidArgument, NotFound, Conflict (the cluster cannot keep the code's promise).
+port::Task<Result<std::string>> set_code(node::ClusterAccess& access, std::string bucket,
+                                         std::string name);
+
+std::string survival_text(uint64_t nodes);
+std::vector<admin::Finding> findings_of(const Status& status);
+
+}  // namespace asterias::fragment

@@ -1,0 +1,350 @@
+#include "service/fragment/stripes.h"
+
+#include "base/checksum/crc32c.h"
+#include "core/catalogue/fragments.h"
+#include "core/store/arguments.h"
+#include "service/fragment/erasure.h"
+#include "service/fragment/limits.def"
+#include "service/node/shard/link_calls.h"
+#include "service/node/shard/node_shard.h"
+
+namespace asterias::fragment {
+namespace {
+
+constexpr Duration kStoreTime = seconds(10), kLoadTime = seconds(5);
+constexpr int kPlacementsTried = 3;
+
+Duration rest_after(const Error& error) {
+    return error.code == Errc::Timeout ? seconds(5) : seconds(1);
+}
+
+bool is_reachable(node::ClusterAccess& access, NodeId node) {
+    node::NodeShard& first = access.first();
+    return node == access.self() || first.peers().is_relayed(node) ||
+           (first.endpoint().connected(node, rpc::Lane::Normal) &&
+            !first.replicas().suspects(node));
+}
+
+// A disk of this node may hang like that of another, so this call has a deadline too.
+port::Task<Result<Bytes>> call_self(node::ClusterAccess& access, rpc::CallBody body,
+                                    Duration within) {
+    const auto answer = std::make_shared<port::OneShot<Result<Bytes>>>(access.shard());
+    const auto finish = [answer](Result<Bytes> result) {
+        if (!answer->is_set()) answer->set(std::move(result));
+    };
+    const auto timer = access.shard().timers().after(
+        within, [finish] { finish(fail(Errc::Timeout, "a disk did not answer in time")); });
+    access.events().on_call(std::move(body), finish);
+    auto result = co_await *answer;
+    access.shard().timers().cancel(timer);
+    co_return result;
+}
+
+}  // namespace
+
+port::Task<Result<Bytes>> call_holder(node::ClusterAccess& access, NodeId node,
+                                      std::string_view call, Bytes payload, Duration within) {
+    if (access.closing()) co_return fail(Errc::Unavailable, "the node is stopping");
+    if (access.catalogue()->has_removed(node))
+        co_return fail(Errc::NotFound, "node " + to_string(node) + " was removed");
+    if (!is_reachable(access, node))
+        co_return fail(Errc::Unavailable, "node " + to_string(node) + " does not respond");
+    const auto lane = call == kStoreCall || call == kLoadCall ? rpc::Lane::Bulk : rpc::Lane::Normal;
+    auto calling =
+        node == access.self()
+            ? call_self(access, {std::string(call), std::move(payload)}, within)
+            : access.first().link_calls().call(node, lane, call, std::move(payload), within);
+    co_return co_await std::move(calling);
+}
+
+port::Task<Result<execute::Outcome>> ask_group(node::ClusterAccess& access, GroupId group,
+                                               kv::Command command) {
+    std::optional<execute::Outcome> outcome;
+    if (!access.closing()) outcome = co_await access.ask(group, std::move(command), kGroupTime);
+    if (!outcome) co_return fail(Errc::Unavailable, std::string(execute::kUnknown));
+    if (outcome->reply.kind == kv::Reply::Kind::Error)
+        co_return fail(Errc::Unavailable, outcome->reply.text.str());
+    co_return std::move(*outcome);
+}
+
+port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, GroupId group,
+                                                   chunk::ListRows call) {
+    const auto outcome =
+        CO_TRY(co_await ask_group(access, group, chunk_call(chunk::Call::ListRows, call)));
+    co_return message_in<kv::Page<chunk::Row>>(outcome.reply.text);
+}
+
+port::Task<Result<>> announce_use(node::ClusterAccess& access, uint8_t parity) {
+    if (const auto use = fragment_use_of(*access.catalogue()); use && use->survives <= parity)
+        co_return Result<>();
+    const node::ClusterAccess::Change lower = [parity](const catalogue::Catalogue& known) {
+        auto use = fragment_use_of(known).value_or(catalogue::FragmentUse());
+        use.survives = std::min(use.survives, parity);
+        return with_section(known, catalogue::Section::Fragments, members::encode(use));
+    };
+    CO_TRY(co_await access.change_catalogue(lower, kGroupTime));
+    co_return Result<>();
+}
+
+port::Task<> Stripes::Turns::take(port::Shard& shard) {
+    if (taken < kTransfersMax) {
+        ++taken;
+        co_return;
+    }
+    port::Signal turn(shard);
+    waiting.push_back(&turn);
+    co_await turn.wait();
+}
+
+void Stripes::Turns::give_back() {
+    if (waiting.empty()) {
+        --taken;
+        return;
+    }
+    waiting.front()->notify();
+    waiting.pop_front();
+}
+
+Stripes::Stripes(node::ClusterAccess& access, Registry& registry)
+    : access_(access),
+      written_(registry.counter("asterias_file_striped_chunks_total",
+                                "Chunks that uploads through this node have stored as fragments.")),
+      rebuilt_(
+          registry.counter("asterias_file_rebuilt_chunks_total",
+                           "Chunks whose fragments this node has rebuilt, moved or converted.")) {}
+
+Holders Stripes::holders() const {
+    const node::CataloguePtr known = access_.catalogue();
+    const auto vacated = fragment_use_of(*known).value_or(catalogue::FragmentUse()).vacated;
+    Holders all;
+    for (const catalogue::Member& member : known->nodes) {
+        const auto resting = no_writes_until_.find(member.node);
+        all.push_back(
+            {.node = member.node,
+             .zone = member.zone,
+             .is_active = member.active(),
+             .accepts = member.active() && is_reachable(access_, member.node) &&
+                        std::ranges::count(vacated, member.node) == 0 &&
+                        (resting == no_writes_until_.end() || resting->second <= access_.now())});
+    }
+    return all;
+}
+
+uint64_t Stripes::oldest_generation() const {
+    return generations_.empty() ? access_.catalogue()->generation : *generations_.begin();
+}
+
+void Stripes::ask_for_sweep(const Blobs& blobs) {
+    if (access_.closing() || !fragment_use_of(*access_.catalogue())) return;
+    ++changes_;
+    const Bytes payload = members::encode(blobs);
+    for (const catalogue::Member& member : access_.catalogue()->nodes)
+        if (member.node != access_.self())
+            access_.first().link_calls().tell(member.node, rpc::Lane::Normal, kSweepCall, payload);
+    access_.events().on_call({std::string(kSweepCall), payload}, [](const Result<Bytes>&) {});
+}
+
+// --- writing -------------------------------------------------------------------------------------
+
+port::Task<Result<chunk::Stripe>> Stripes::write(Chunk chunk, Bytes stored, chunk::Stripe stripe,
+                                                 std::vector<NodeId> targets) {
+    CO_TRY(co_await announce_use(access_, stripe.code.parity));
+    stripe.bytes = static_cast<uint32_t>(stored.size());
+    stripe.fragments.resize(targets.size());
+    std::vector<port::Task<Result<Bytes>>> calls;
+    for (size_t i = 0; const Bytes& content : split(stored, stripe.code)) {
+        const size_t position = i++;
+        const NodeId node = targets[position];
+        if (!node) continue;
+        // On the same node, a fragment keeps its name, so that its group need not be told.
+        if (chunk::Fragment& fragment = stripe.fragments[position]; fragment.node != node)
+            fragment = {node, stripe.generation, access_.shard().entropy().next(),
+                        crc32c(content.view())};
+        const ToStore message{chunk.name_of(stripe, position), content};
+        calls.push_back(call_holder(access_, node, kStoreCall,
+                                    members::encode(message, content.size() + 128), kStoreTime));
+    }
+    std::erase(targets, NodeId());
+    const auto answers = co_await access_.run_all(std::move(calls));
+    Result<chunk::Stripe> written = std::move(stripe);
+    for (size_t i = 0; i < answers.size(); ++i) {
+        if (answers[i]) continue;
+        no_writes_until_[targets[i]] = access_.now() + rest_after(answers[i].error());
+        written = std::unexpected(answers[i].error());
+    }
+    co_return written;
+}
+
+// The context of an error is an error reply.
+port::Task<Result<kv::Reply>> Stripes::place(kv::Command put, chunk::Code wanted) {
+    if (!access_.group_of(put.facet))
+        CO_TRY(co_await access_.ask_or_create_facet(chunk::measure(kv::bulk_number_of(put.facet)),
+                                                    kGroupTime));
+    const Chunk chunk{access_.group_of(put.facet),
+                      members::decode<chunk::ChunkAddress>(put.values[0]).value()};
+    if (!chunk.group) co_return kv::Reply::error(execute::kKeyspaceChanged);
+    chunk::Change change{chunk.place, 1, era_of(*access_.catalogue())};
+    int failures = 0;
+    co_await writes_.take(access_.shard());
+    while (!change.stripe && failures < kPlacementsTried && !access_.closing()) {
+        const Holders nodes = holders();
+        const chunk::Stripe empty{
+            .generation = 1, .code = possible_code(nodes, wanted), .wanted = wanted};
+        if (empty.code.is_log() || access_.catalogue()->level < kv::Level::Histories) break;
+        auto written = co_await write(chunk, put.values.back(), empty,
+                                      choose(nodes, chunk.place, empty.code.width()));
+        if (written)
+            change.stripe = std::move(*written);
+        else
+            ++failures;
+    }
+    writes_.give_back();
+    if (change.stripe) put = chunk_call(chunk::Call::Place, change);
+    const auto outcome = co_await ask_group(access_, chunk.group, std::move(put));
+    ++(change.stripe ? changes_ : detours_);
+    const bool is_stored = outcome && outcome->reply.kind == kv::Reply::Kind::Ok;
+    if (failures > 0 || !is_stored) ask_for_sweep({chunk.group, {chunk.place.blob}});
+    if (is_stored && change.stripe) written_.add();
+    co_return CO_TRY(outcome).reply;
+}
+
+port::Task<kv::Reply> Stripes::put(kv::Command put, chunk::Code wanted) {
+    const auto under_way = generations_.insert(access_.catalogue()->generation);
+    auto reply = co_await place(std::move(put), wanted);
+    generations_.erase(under_way);
+    if (reply) co_return std::move(*reply);
+    co_return access_.closing() ? kv::Reply::error(execute::kUnknown)
+                                : kv::error_of(reply.error().context);
+}
+
+port::Task<Result<>> Stripes::change(GroupId group, chunk::Row row, Plan plan, chunk::Code wanted) {
+    const Chunk chunk{group, row.place};
+    chunk::Change change{row.place, row.generation + 1, era_of(*access_.catalogue())};
+    auto reading = row.stripe ? read(chunk, *row.stripe) : read_present(chunk);
+    const Bytes stored = CO_TRY(co_await std::move(reading));
+    if (!chunk::unseal(row.place, stored))
+        co_return fail(Errc::Corrupt, "a chunk has a wrong checksum");
+    kv::Command command = chunk_call(chunk::Call::Unstripe, change);
+    command.values.push_back(stored);
+    if (!wanted.is_log()) {
+        const bool recodes = plan.step == Plan::Step::Recode;
+        chunk::Stripe next = recodes ? chunk::Stripe{.code = plan.code} : row.stripe.value();
+        next.generation = change.generation;
+        next.wanted = wanted;
+        if (recodes) plan.targets = choose(holders(), row.place, plan.code.width());
+        if (plan.targets.size() != next.code.width())
+            co_return fail(Errc::Unavailable, "too few nodes accept fragments");
+        next = CO_TRY(co_await write(chunk, stored, next, plan.targets));
+        if (row.stripe && row.stripe->fragments == next.fragments && row.stripe->wanted == wanted)
+            co_return Result<>();
+        change.stripe = std::move(next);
+        command = chunk_call(chunk::Call::Restripe, change);
+    }
+    const auto outcome = CO_TRY(co_await ask_group(access_, group, std::move(command)));
+    if (outcome.reply.kind == kv::Reply::Kind::Ok) co_return Result<>();
+    co_return fail(Errc::Conflict, "a chunk was changed meanwhile");
+}
+
+port::Task<Result<>> Stripes::carry_out(GroupId group, chunk::Row row, Plan plan,
+                                        chunk::Code wanted) {
+    const auto under_way = generations_.insert(access_.catalogue()->generation);
+    const Result<> done = co_await change(group, row, std::move(plan), wanted);
+    generations_.erase(under_way);
+    ask_for_sweep({group, {row.place.blob}});
+    if (done) rebuilt_.add();
+    co_return done || done.error().code == Errc::Cancelled ? Result<>() : done;
+}
+
+// --- reading -------------------------------------------------------------------------------------
+
+port::Task<Result<Bytes>> Stripes::load(ToLoad wanted) {
+    const NodeId node = wanted.name.fragment.node;
+    auto content =
+        co_await call_holder(access_, node, kLoadCall, members::encode(wanted), kLoadTime);
+    if (content && content->size() != wanted.part.within(wanted.name.bytes).bytes)
+        content = fail(Errc::Unavailable, "node " + to_string(node) + " has sent another fragment");
+    if (!content && content.error().code != Errc::NotFound)
+        no_reads_until_[node] = access_.now() + rest_after(content.error());
+    co_return content;
+}
+
+// Decoding costs less than a transfer, so a fragment of this node is used even if it is parity.
+// Errors: Corrupt, NotFound (a fragment is missing, but others may still come), Unavailable.
+port::Task<Result<Bytes>> Stripes::gather(Chunk chunk, chunk::Stripe stripe) {
+    std::set<std::tuple<bool, bool, size_t>> untried;
+    for (size_t i = 0; const chunk::Fragment& fragment : stripe.fragments)
+        untried.emplace(no_reads_until_[fragment.node] > access_.now(),
+                        fragment.node != access_.self(), i++);
+    std::vector<Bytes> fragments(untried.size());
+    size_t lacking = stripe.code.data, missing = 0;
+    std::string why;
+    co_await reads_.take(access_.shard());
+    while (lacking > 0 && !untried.empty()) {
+        std::vector<size_t> positions;
+        std::vector<port::Task<Result<Bytes>>> loads;
+        while (loads.size() < lacking && !untried.empty()) {
+            positions.push_back(std::get<size_t>(untried.extract(untried.begin()).value()));
+            loads.push_back(load({chunk.name_of(stripe, positions.back())}));
+        }
+        const auto answers = co_await access_.run_all(std::move(loads));
+        for (size_t i = 0; i < answers.size(); ++i)
+            if (answers[i]) {
+                fragments[positions[i]] = *answers[i];
+                --lacking;
+            } else {
+                missing += answers[i].error().code == Errc::NotFound;
+                why = answers[i].error().context;
+            }
+    }
+    reads_.give_back();
+    if (lacking == 0) co_return join(std::move(fragments), stripe.code, stripe.bytes);
+    co_return fail(missing > stripe.code.parity ? Errc::Corrupt
+                   : missing > 0                ? Errc::NotFound
+                                                : Errc::Unavailable,
+                   "too few fragments of a file can be read: " + why);
+}
+
+// Fragments may be freed during the read, so only a stripe that is still there afterwards is lost.
+port::Task<Result<Bytes>> Stripes::read_present(Chunk chunk) {
+    Result<Bytes> stored;
+    for (std::optional<chunk::Stripe> tried;;) {
+        kv::Reply reply = kv::Reply::nil();
+        if (!access_.catalogue()->has_removed(chunk.group))
+            reply = CO_TRY(co_await ask_group(access_, chunk.group, chunk::get(chunk.place))).reply;
+        if (reply.kind == kv::Reply::Kind::Bulk) co_return reply.text;
+        const auto stripe = chunk::has_stripe(reply)
+                                ? chunk::stripe_in(chunk.place, reply.items[0].text)
+                                : std::nullopt;
+        if (!stripe)
+            co_return fail(Errc::Cancelled, "a file was deleted, and its fragments are gone");
+        if (std::exchange(tried, stripe) == stripe) break;
+        stored = co_await gather(chunk, *stripe);
+        if (stored) co_return stored;
+    }
+    if (stored.error().code == Errc::NotFound) stored.error().code = Errc::Unavailable;
+    co_return stored;
+}
+
+port::Task<Result<Bytes>> Stripes::read(Chunk chunk, chunk::Stripe stripe) {
+    auto first = co_await gather(chunk, std::move(stripe));
+    if (first) co_return first;
+    auto second = co_await read_present(chunk);
+    const bool may_come = !second && second.error().code == Errc::Cancelled &&
+                          first.error().code == Errc::Unavailable;
+    co_return may_come ? first : second;
+}
+
+port::Task<std::optional<Bytes>> Stripes::read_part(Chunk chunk, chunk::Stripe stripe,
+                                                    ByteRange part) {
+    const size_t each = stripe.fragment_bytes(), position = part.offset / each;
+    if (part.bytes == 0 || part.offset % each + part.bytes > each ||
+        no_reads_until_[stripe.fragments[position].node] > access_.now())
+        co_return std::nullopt;
+    const ToLoad wanted{chunk.name_of(stripe, position), {part.offset % each, part.bytes}};
+    co_await reads_.take(access_.shard());
+    const auto content = co_await load(wanted);
+    reads_.give_back();
+    co_return content ? std::optional(*content) : std::nullopt;
+}
+
+}  // namespace asterias::fragment

@@ -1,0 +1,90 @@
+// service/fragment/stripes.h: writes and reads chunks as fragments on the nodes of the cluster.
+// 1. A group is offered a stripe only after each new fragment is durable on its node.
+// 2. If nodes are missing, a chunk gets a narrower code, and never fewer fragments than its code.
+// Threading: shard 0. `access` outlives the objects and the tasks.
+#pragma once
+
+#include <deque>
+#include <set>
+
+#include "service/cluster/access.h"
+#include "service/fragment/names.h"
+#include "service/fragment/plan.h"
+
+namespace asterias::fragment {
+
+inline constexpr Duration kGroupTime = seconds(5);  // for the answer of a group
+
+// Calls a node, which may be this one, over a connection that is already up.
+port::Task<Result<Bytes>> call_holder(node::ClusterAccess& access, NodeId node,
+                                      std::string_view call, Bytes payload, Duration within);
+// An error reply becomes the error Unavailable.
+port::Task<Result<execute::Outcome>> ask_group(node::ClusterAccess& access, GroupId group,
+                                               kv::Command command);
+// Makes a call of facet/chunk for ask_group(), which chooses the group.
+kv::Command chunk_call(chunk::Call call, const auto& argument) {
+    return kv::typed_call(kv::Facet::Chunks, call, argument);
+}
+port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, GroupId group,
+                                                   chunk::ListRows call);
+// The answer is empty if there is no @files.
+template <typename Question, typename Answer = Question::Answer>
+port::Task<Result<Answer>> ask_files(node::ClusterAccess& access, Question question) {
+    kv::Command call = kv::typed_call(kv::Facet::Files, Question::kCall, question);
+    const kv::Reply reply = CO_TRY(co_await access.ask_facet(std::move(call), kGroupTime));
+    co_return message_in<Answer>(reply.text);
+}
+// Records in the catalogue that there may be stripes with so little parity.
+port::Task<Result<>> announce_use(node::ClusterAccess& access, uint8_t parity);
+
+class Stripes {
+public:
+    Stripes(node::ClusterAccess& access, Registry& registry);
+
+    // Stores a new chunk, and returns the reply of its group.
+    port::Task<kv::Reply> put(kv::Command put, chunk::Code wanted);
+    // Returns the chunk in its stored form. If the stripe is outdated, the present one is used.
+    // Errors: Corrupt (it is lost), Cancelled (it was deleted and freed), Unavailable.
+    port::Task<Result<Bytes>> read(Chunk chunk, chunk::Stripe stripe);
+    // Returns nullopt unless one fragment has the whole part, and its node answers.
+    port::Task<std::optional<Bytes>> read_part(Chunk chunk, chunk::Stripe stripe, ByteRange part);
+    // Also succeeds if the chunk was deleted meanwhile.
+    port::Task<Result<>> carry_out(GroupId group, chunk::Row row, Plan plan, chunk::Code wanted);
+    // Asks all nodes to look for dead fragments of these blobs.
+    void ask_for_sweep(const Blobs& blobs);
+
+    // The nodes of the catalogue. Those that are unreachable or have just failed accept nothing.
+    Holders holders() const;
+    // These are as in NodeReport.
+    uint64_t changes() const { return changes_; }
+    uint64_t detours() const { return detours_; }
+    uint64_t oldest_generation() const;
+
+private:
+    // Lets a bounded number of tasks pass, in the order of their arrival.
+    struct Turns {
+        size_t taken = 0;
+        std::deque<port::Signal*> waiting{};
+
+        port::Task<> take(port::Shard& shard);
+        void give_back();
+    };
+
+    port::Task<Result<kv::Reply>> place(kv::Command put, chunk::Code wanted);
+    port::Task<Result<>> change(GroupId group, chunk::Row row, Plan plan, chunk::Code wanted);
+    // Writes the fragments that have a target, and returns the stripe that names them.
+    port::Task<Result<chunk::Stripe>> write(Chunk chunk, Bytes stored, chunk::Stripe stripe,
+                                            std::vector<NodeId> targets);
+    port::Task<Result<Bytes>> gather(Chunk chunk, chunk::Stripe stripe);
+    port::Task<Result<Bytes>> read_present(Chunk chunk);
+    port::Task<Result<Bytes>> load(ToLoad wanted);
+
+    node::ClusterAccess& access_;
+    Counter &written_, &rebuilt_;
+    Turns writes_, reads_;
+    std::map<NodeId, Instant> no_writes_until_, no_reads_until_;
+    std::multiset<uint64_t> generations_;  // of the catalogue, for each write under way
+    uint64_t changes_ = 0, detours_ = 0;
+};
+
+}  // namespace asterias::fragment

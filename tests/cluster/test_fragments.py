@@ -1,0 +1,316 @@
+"""Files of buckets with a code stay whole through lost nodes and disks, conversions, backups and a
+switch of sites, and their fragments go when they are deleted."""
+import os
+import pathlib
+import shutil
+import signal
+
+import _disk
+import pytest
+from _background import beside, counts_until
+from _backup import done, resp
+from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, finished, told
+from _cluster import Cluster, kill_together
+from _locks import code_of, fields, surely
+from _packs import packs_of
+from _released import FOLDER, Released
+from _s3 import client, content
+from _sites import Standby, await_copy, site
+from _tap import PATIENCE, poll
+
+pytestmark = pytest.mark.long
+MIB = 2**20
+
+
+def disk(node, name):
+    return pathlib.Path(f"{node.data}-{name}")
+
+
+def set_disks(node, names):
+    for name in names:
+        disk(node, name).mkdir(exist_ok=True)
+    paths = ",".join(str(disk(node, name)) for name in names)
+    pathlib.Path(f"{node.data}.toml").write_text(f'disks = "{paths}"\n')
+    if node.alive():
+        node.process.send_signal(signal.SIGHUP)
+
+
+def with_disks(cluster):
+    for node in cluster.nodes:
+        set_disks(node, "ab")
+        node.options = [*node.options, "--config", f"{node.data}.toml"]
+    return cluster
+
+
+def fragments(*roots):
+    return [one for root in roots for one in pathlib.Path(root).glob("**/fragments-*/*.*/*-*")]
+
+
+def coded(node, code="2+1", bucket="b"):
+    surely(node, "FILE.CREATE", bucket)
+    return asterias(node, "storage", "set", bucket, code)
+
+
+def upload(node, *names, size=4 * MIB):
+    files = {f"b/{name}": os.urandom(size) for name in names}
+    for path, data in files.items():
+        assert isinstance(reply := surely(node, "FILE.PUT", path, data), list), reply
+    return files
+
+
+def expect_files(node, files):
+    assert [path for path, data in files.items() if surely(node, "FILE.GET", path) != data] == []
+
+
+def await_census(node, **wanted):
+    """Waits until no work is left, and the census has these figures."""
+
+    def is_reached():
+        status = told(node, "storage", "status")
+        census = status["census"]
+        census["ratio"] = round(census["stored_bytes"] / max(census["bytes"], 1), 2)
+        is_calm = status["current"] and not status["converting"] and not census["bytes_left"]
+        seen[:] = [wanted, status]
+        return is_calm and census | wanted == census and status
+
+    seen: list[object] = []  # for the message of a failure
+    return poll(is_reached, PATIENCE, seen, ignoring=AssertionError)
+
+
+def await_finding(node, code):
+    poll(lambda: code.encode() in finished(node, "why", "--json").stdout, PATIENCE, code)
+
+
+def await_fragments(root, count):
+    poll(lambda: len(fragments(root)) == count, PATIENCE, f"{count} fragments", ignoring=OSError)
+
+
+def number_of(node):
+    return poll(node.status, PATIENCE, "the status")["node"]
+
+
+def test_uploads_and_reads_go_on_without_a_node_and_deleted_fragments_go(start_cluster, tmp_path):
+    (key := tmp_path / "key").write_text(os.urandom(32).hex())
+    key.chmod(0o600)
+    cluster = start_cluster(shards=2, s3=True, options=["--master-key-file", str(key)])
+    first, second, third = cluster.nodes
+    assert "asterias recover cannot" in coded(first)
+    files = upload(first, "whole") | upload(second, "odd", size=MIB + 300_001)
+    files |= upload(first, "small", size=20_000) | {"b/secret": 1024 * 200 * b"plain"}
+    s3 = client(first)
+    s3.put_object(Bucket="b", Key="secret", Body=files["b/secret"], ServerSideEncryption="AES256")
+    await_census(first, survives=1, ratio=1.5)
+    assert [len(fragments(node.data)) for node in cluster.nodes] == [7, 7, 7]
+    assert not any(b"plainplain" in path.read_bytes() for path in fragments(cluster.directory))
+    assert sum(pack.stat().st_size for pack in packs_of(first)) < MIB
+
+    third.kill()
+    await_finding(first, "files-degraded")
+    expect_files(first, files)
+    for name in ("whole", "secret"):
+        for at in (0, MIB // 2 - 5, 700_000, MIB - 30_000):
+            part = content(s3, "b", name, Range=f"bytes={at}-{at + 39_999}")
+            assert part == files[f"b/{name}"][at : at + 40_000]
+    later = upload(first, "later")
+    second.kill()
+    cluster.revive(third)
+    expect_files(third, files | later)
+    cluster.revive(second)
+    await_census(first, survives=1, ratio=1.5)
+    await_fragments(cluster.directory, 33)
+    surely(first, "FILE.DELETE", "b/", "PREFIX")
+    await_fragments(cluster.directory, 0)
+
+
+def test_disks_are_added_drained_lost_and_replaced_while_the_node_serves(start_cluster, tmp_path):
+    cluster = with_disks(Cluster())
+    first, second, third = cluster.nodes
+    faults = _disk.Disk(_disk.build(tmp_path), tmp_path / "control", str(disk(second, "a")))
+    second.prefix = faults.prefix()
+    start_cluster(cluster)
+    coded(first)
+    files = upload(first, 1, 2, size=16 * MIB)
+    assert fragments(disk(first, "a")) and fragments(disk(first, "b")) and not fragments(first.data)
+
+    set_disks(first, "bc")
+    await_fragments(disk(first, "a"), 0)
+    disk(first, "b").rename(disk(first, "gone"))
+    await_finding(second, "file-disk-failed")
+    await_fragments(disk(first, "c"), 32)
+    disk(first, "b").mkdir()
+    poll(lambda: finished(first, "why").returncode == 0, PATIENCE, "the new disk")
+
+    faults.leave_free(1000)
+    await_finding(first, "file-disk-full")
+    before = fragments(disk(second, "a"))
+    files |= upload(first, 3)
+    assert fragments(disk(second, "a")) == before
+
+    good = {path: path.read_bytes() for path in fragments(disk(first, "c"))[:2]}
+    flipped, deleted = good
+    flipped.write_bytes(bytes([good[flipped][0] ^ 1]) + good[flipped][1:])
+    deleted.unlink()
+    expect_files(first, files)
+
+    def is_rebuilt():
+        found = {path.name: path for path in fragments(disk(first, "b"), disk(first, "c"))}
+        return all(found[path.name].read_bytes() == data for path, data in good.items())
+
+    poll(is_rebuilt, PATIENCE, "the rebuilt fragments", ignoring=(KeyError, OSError))
+    await_census(first, survives=1)
+    cluster.expect_alive()
+    third.kill()
+    expect_files(first, files)
+
+
+def test_a_bucket_is_converted_both_ways_and_a_copy_keeps_the_safer_code(cluster, node):
+    surely(node, "FILE.CREATE", "b")
+    surely(node, "FILE.VERSIONING", "b", "enabled")
+    files = upload(node, "k") | upload(node, "k")
+    coded(node)
+    await_census(node, bytes=8 * MIB, ratio=1.5)
+
+    def are_packs_freed():
+        return sum(pack.stat().st_blocks for pack in packs_of(node)) * 512 < MIB
+
+    poll(are_packs_freed, PATIENCE, "the space of the old chunks", ignoring=OSError)
+    coded(node, "copies")
+    await_census(node, ratio=3, survives=2)
+    surely(node, "FILE.CREATE", "plain")
+    surely(node, "FILE.COPY", "b/k", "plain/k")
+    await_census(node, bytes=4 * MIB)
+    coded(node, "log")
+    await_fragments(cluster.directory, 0)
+    expect_files(node, files | {"plain/k": files["b/k"]})
+    asterias(node, "verify")
+
+
+@pytest.mark.cluster(nodes=1)
+def test_impossible_codes_are_refused_and_quotas_count_the_bytes(node):
+    assert "no such bucket" in asterias(node, "storage", "set", "b", "copies", code=CHECK_FAILED)
+    coded(node, "copies")
+    assert "needs 3 active nodes" in asterias(node, "storage", "set", "b", "2+1", code=REFUSED)
+    for code in ("2+0", "13+1", "2+", "258+1", "fast"):
+        assert "DATA+PARITY" in asterias(node, "storage", "set", "b", code, code=USAGE)
+    upload(node, "first", size=8 * MIB)
+    asterias(node, "keyspace", "set", "@files", "--bytes-max", 10 * MIB)
+    assert code_of(surely(node, "FILE.PUT", "b/second", bytes(8 * MIB))) == "OOM"
+    await_fragments(node.data, 8)
+    asterias(node, "keyspace", "drop", "@files", "--force")
+    await_fragments(node.data, 0)
+
+
+def test_a_node_is_removed_only_after_its_fragments_and_recover_names_the_loss(cluster, tmp_path):
+    first, second, third = cluster.nodes
+    coded(first)
+    coded(first, "copies", "whole")
+    files, whole = upload(first, "k"), os.urandom(MIB)
+    surely(first, "FILE.PUT", "whole/k", whole)
+    fourth = cluster.add_node()
+    asterias(first, "node", "remove", number_of(third))
+    assert len(fragments(fourth.data)) == 5
+    third.kill()
+    asterias(first, "verify")
+    stopped = "--stopped", f"{number_of(second)},{number_of(fourth)}"
+    second.kill()
+    expect_files(first, files)
+
+    fourth.kill()
+    assert "--lose-files" in asterias(first, "recover", *stopped, code=REFUSED)
+    asterias(first, "recover", *stopped, "--lose-files")
+    expect_files(first, {"whole/k": whole})
+    assert await_census(first, unreadable_bytes=4 * MIB)["unreadable_files"] == ["b/k"]
+    await_finding(first, "files-unreadable")
+    assert code_of(surely(first, "FILE.GET", "b/k"))
+    assert b"b/k" in finished(first, "verify", "@files").stdout
+    assert finished(first, "backup", tmp_path / "backup").returncode != 0
+
+
+def test_backups_have_the_bytes_of_files_that_are_deleted_since(cluster, start_cluster, tmp_path):
+    node, store = cluster.nodes[0], tmp_path / "store"
+    coded(node)
+    files = upload(node, "in-base", size=12 * MIB)
+    told(node, "backup", "schedule", store, "--unencrypted")
+    told(node, "backup", "now")
+    cluster.nodes[2].kill()
+    files |= upload(node, "in-entries")
+    asterias(node, "backup", tmp_path / "by-hand")
+    surely(node, "FILE.DELETE", "b/in-base")
+    await_fragments(node.data, 4)  # so the store has the entries
+    kill_together(cluster.running())
+
+    for source, left in ([tmp_path / "by-hand"], 2), ([store, "--to", "latest"], 1):
+        target = start_cluster(nodes=1)
+        done("restore", *source, *resp(target))
+        wanted = dict(list(files.items())[-left:])
+        expect_files(target.nodes[0], wanted)
+        await_census(target.nodes[0], bytes=sum(map(len, wanted.values())))
+        expect_files(target.nodes[0], wanted)
+
+
+def test_a_standby_gets_the_bytes_and_the_old_site_mends_its_fragments(cluster, start_cluster):
+    old = cluster.nodes[0]
+    coded(old)
+    files = upload(old, "before")
+    standby = start_cluster(Standby(site(cluster, "invite")["token"], nodes=1))
+    await_copy(standby)
+    files |= upload(old, "after")
+    site(standby, "promote")
+    new = standby.nodes[0]
+    expect_files(new, files)
+    await_census(new, bytes=8 * MIB)
+    files |= upload(new, "there")
+    await_copy(cluster)
+    (top,) = pathlib.Path(old.data).glob("fragments-*")
+    top.rename(top.with_name("gone"))
+    await_fragments(old.data, 8)
+    site(cluster, "promote")
+    await_census(old, bytes=12 * MIB, ratio=1.5, survives=1)
+    expect_files(old, files)
+
+
+def test_files_of_a_release_are_converted_after_the_upgrade():
+    cluster = Released(FOLDER / "c1d508a.tar.xz", "packs")
+    cluster.nodes[0].join = cluster.nodes[1]  # all have new addresses
+    with cluster:
+        node = cluster.nodes[0]
+        surely(node, "FILE.CREATE", "b")
+        files = upload(node, "k")
+        assert "upgrade finalize" in asterias(node, "storage", "set", "b", "copies", code=REFUSED)
+        cluster.finalize()
+        for bucket in surely(node, "FILE.BUCKETS"):
+            coded(node, "2+1", fields(bucket)["name"].decode())
+        assert await_census(node, ratio=1.5)["census"]["bytes"] > 4 * MIB
+        expect_files(node, files)
+        asterias(node, "verify", "@files")
+
+
+@pytest.mark.soak("fragments")
+def test_six_nodes_lose_two_under_load_and_no_acknowledged_file(start_cluster):
+    """With the code 4+2, two of six nodes are lost under load, and then all are killed (1 min)."""
+    cluster = start_cluster(nodes=6)
+    node, lost = cluster.nodes[0], cluster.nodes[-2:]
+    surely(node, "FILE.CREATE", "b")
+    files = upload(node, "first", size=8 * MIB)
+    assert "5 replicas" in coded(node, "4+2")
+    poll(lambda: told(node, "node", "list")["settled"], PATIENCE, "five replicas")
+    await_census(node, survives=2, ratio=1.5)
+    numbers = [number_of(one) for one in lost]
+
+    def write(stop):
+        for number in counts_until(stop):
+            files.update(upload(node, number))
+
+    with beside(write):
+        poll(lambda: len(files) > 20, PATIENCE, "uploads")
+        kill_together(lost)
+        before = len(files)
+        poll(lambda: len(files) > before + 20, PATIENCE, "uploads without two nodes")
+    cluster.restart(*cluster.running())
+    expect_files(node, files)
+    for one, number in zip(lost, numbers):
+        shutil.rmtree(one.data)
+        one.options = [*one.options, "--replace", str(number)]
+        cluster.revive(one)
+    await_census(node, survives=2, ratio=1.5)
+    expect_files(lost[0], files)
