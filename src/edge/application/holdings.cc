@@ -459,7 +459,7 @@ port::Task<Result<void>> clear_for_restore(AdminRunner& admin_runner, Owner owne
             CO_TRY(co_await empty_virtual_host(admin_runner, claim));
         if (claim.kind == Claim::Kind::Etcd)
             CO_TRY(co_await revoke_etcd_leases(admin_runner, owner.name));
-        if (claim.kind == Claim::Kind::Etcd || claim.kind == Claim::Kind::Mqtt)
+        if (claim.kind > Claim::Kind::Topic && claim.is_restored())
             CO_TRY(co_await walk_small(admin_runner, claim, Walk::Erase));
     }
     const users::Application& own = owner.application;
@@ -479,8 +479,7 @@ port::Task<Result<void>> erase(AdminRunner& admin_runner, Owner owner) {
     if (std::ranges::count(claims, Claim::Kind::Mqtt, &Claim::kind) > 0)
         CO_TRY(co_await end_mqtt_sessions(admin_runner, owner.name));
     for (const Claim& claim : claims)
-        if (claim.kind > Claim::Kind::Etcd)
-            CO_TRY(co_await walk_small(admin_runner, claim, Walk::Erase));
+        if (!claim.is_restored()) CO_TRY(co_await walk_small(admin_runner, claim, Walk::Erase));
     CO_TRY(co_await clear_for_restore(admin_runner, owner));
     for (const Claim& claim : claims)
         if (is_named_host(claim))

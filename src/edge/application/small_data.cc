@@ -23,6 +23,8 @@ bool is_owned(const SmallData& data, const std::vector<users::Claim>& claims) {
         note(Kind::Mqtt, one.topic.view());
     for (const SmallData::Bucket& one : data.buckets)
         note(Kind::Bucket, one.shown.name);
+    for (const auto& [path, node] : data.znodes.all)
+        note(Kind::ZooKeeper, path.substr(0, path.find('/', 1)));
     return foreign == 0;
 }
 
@@ -78,6 +80,10 @@ port::Task<Result<void>> load_for_restore(AdminRunner& admin_runner, Owner owner
     }
     if (!data->retained.empty()) {
         kv::Command call = command_of(mqtt::Call::Retain, mqtt::Retain{data->retained});
+        CO_TRY(co_await admin_runner.write_facet(std::move(call)));
+    }
+    if (!data->znodes.all.empty()) {
+        kv::Command call = command_of(zookeeper::Call::Load, data->znodes);
         CO_TRY(co_await admin_runner.write_facet(std::move(call)));
     }
     for (const SmallData::Bucket& bucket : data->buckets)

@@ -4,6 +4,7 @@
 
 #include "facet/file/settings.h"
 #include "facet/mqtt/calls.h"
+#include "facet/zookeeper/tree.h"
 
 namespace asterias::edge_application {
 
@@ -22,7 +23,8 @@ struct SmallData {
     std::vector<EtcdKey> etcd_keys{};
     std::vector<mqtt::Message> retained{};
     std::vector<Bucket> buckets{};
-    WIRE_FIELDS(etcd_keys, retained, buckets)
+    zookeeper::SavedZnodes znodes{};
+    WIRE_FIELDS(etcd_keys, retained, buckets, znodes)
 };
 
 }  // namespace asterias::edge_application

@@ -20,13 +20,13 @@ constexpr size_t kNodeOverheadBytes = 128, kEventOverheadBytes = 16;
 constexpr size_t kChangeRecordBytes = 4000;
 constexpr int64_t kContainerLifeMs = 10'000;
 
+}  // namespace
+
 std::string node_key(std::string_view path) {
     std::string key = kv::key_of(Table::Node, path == "/" ? "" : path);
     if (path != "/") key[key.rfind('/')] = '\0';
     return key;
 }
-
-}  // namespace
 
 // ZooKeeper counts each creation and each deletion of a child in cversion.
 Stat Node::stat() const {
@@ -239,6 +239,25 @@ void Tree::visit_children(std::string_view path, const Node& node,
     }
     for (std::string_view names = node.names.view().substr(1); !names.empty();)
         if (!visitor(wire::take_until(names, '/'))) return;
+}
+
+kv::Reply load_znodes(Tree& tree, const SavedZnodes& saved) {
+    for (auto [path, node] : saved.all) {
+        if (!is_valid_path(path) || !tree.find(parent_of(path)))
+            return kv::Reply::error("ERR the parent of a restored znode has been deleted");
+        if (tree.find(path)) continue;
+        tree.begin();
+        const auto data = node.is_null ? std::nullopt : std::optional(node.data);
+        node.czxid = node.mzxid = node.pzxid = tree.stamp();
+        node.children = node.size = 0;
+        node.owner = node.origin = 0;
+        node.has_timer = false;
+        node.names = {};
+        tree.set_data(tree.insert(path, std::move(node)), data);
+        // The saved counter of the parent includes this child already.
+        if (parent_of(path) != "/") --tree.edit(parent_of(path)).created;
+    }
+    return kv::Reply::ok();
 }
 
 // --- events --------------------------------------------------------------------------------------

@@ -35,6 +35,18 @@ struct Node {
     }
 };
 
+// The argument of Call::Load, for the restore of an application. Parents come before their
+// children. The znodes get new zxids, and one that exists stays as it is.
+struct SavedZnodes {
+    struct Znode {
+        std::string path{};
+        Node node{};  // with all its data
+        WIRE_FIELDS(path, node)
+    };
+    std::vector<Znode> all{};
+    WIRE_FIELDS(all)
+};
+
 struct Session {
     int64_t attachment = 0;  // or 0 while its last ephemeral znodes are deleted
     Bytes password{};
@@ -51,6 +63,7 @@ inline constexpr std::string_view kFixedPaths[] = {"/", "/zookeeper", "/zookeepe
 // The keys of the children of a znode begin with the first prefix, and those of all deeper
 // descendants with the second. Each key sorts behind that of its parent.
 std::array<std::string, 2> prefixes_below(std::string_view path);
+std::string node_key(std::string_view path);
 std::string path_in(const Bytes& node_key);
 
 class Tree : public kv::FacetStore {
@@ -120,5 +133,7 @@ private:
     size_t events_before_ = 0;
     std::vector<std::pair<Entry*, std::optional<Node>>> undo_;
 };
+
+kv::Reply load_znodes(Tree& tree, const SavedZnodes& saved);
 
 }  // namespace asterias::zookeeper

@@ -141,7 +141,7 @@ Result<> ApplicationRestore::find_in_source() {
                         " --upgrade first");
     const users::Application owning = is_copy() ? users::Application() : is_new_ ? saved_ : live_;
     for (const Claim& claim : users::further_claims(saved_)) {
-        if (claim.kind > Claim::Kind::Etcd)
+        if (!claim.is_restored())
             notes_.push_back("the data of " + describe(claim) + " stays as it is now");
         else if (!std::ranges::count(owning.names, describe(claim)))
             left_out_.push_back(describe(claim) + ", because " + as_ + " does not own that name");
@@ -193,7 +193,8 @@ Result<> ApplicationRestore::load() {
                                       name == "@etcd" ? Claim::Kind::Etcd : Claim::Kind::Mqtt,
                                       &Claim::kind) > 0;
         const std::string unit(catalogue::unit_of(name));
-        return !name.starts_with('@') || unit == "@files" || unit == "@topics" || unit == "@queues";
+        return !name.starts_with('@') || unit == "@files" || unit == "@topics" ||
+               unit == "@queues" || unit == "@zookeeper";
     };
     return source_.load({is_needed, std::move(bulk)});
 }

@@ -18,6 +18,7 @@ public:
 
     Result<> add_etcd_keys(const Claim& claim);
     Result<> add_retained(const Claim& claim);
+    Result<> add_znodes(const std::string& top);
     Result<> add_bucket(const std::string& name);
     Result<> flush() {
         bytes_ = 0;
@@ -84,6 +85,25 @@ Result<> SmallDataReader::add_retained(const Claim& claim) {
     return records.for_each<mqtt::Kept>(kv::key_of(mqtt::Table::Kept, start), add);
 }
 
+Result<> SmallDataReader::add_znodes(const std::string& top) {
+    using zookeeper::Node;
+    const Records records = TRY(job_.source.records_of(kv::Facet::ZooKeeper));
+    const std::string new_top = job_.as == job_.name ? top : "/" + job_.as;
+    const auto add = [&](std::string_view key, Node node) -> Result<> {
+        if (node.owner != 0) return {};
+        const std::string path = zookeeper::path_in(Bytes::copy(key));
+        if (node.size > node.data.size())
+            node.data = TRY(records.need<Bytes>(kv::key_of(zookeeper::Table::Data, path)));
+        part_.znodes.all.push_back({new_top + path.substr(top.size()), node});
+        return note_added(path.size() + node.size + node.acl.size());
+    };
+    const std::string key = zookeeper::node_key(top);
+    if (const auto node = TRY(records.get_as<Node>(key))) TRY(add(key, *node));
+    for (const std::string& prefix : zookeeper::prefixes_below(top))
+        TRY(records.for_each<Node>(prefix, add));
+    return {};
+}
+
 // A copy admits no other users, sends no notifications, and neither deletes nor locks its files.
 Result<> SmallDataReader::add_bucket(const std::string& name) {
     using file::Table;
@@ -116,6 +136,7 @@ Result<> read_small_data(const Job& job, const std::vector<Claim>& claims, const
     for (const Claim& claim : claims) {
         if (claim.kind == Claim::Kind::Etcd) TRY(reader.add_etcd_keys(claim));
         if (claim.kind == Claim::Kind::Mqtt) TRY(reader.add_retained(claim));
+        if (claim.kind == Claim::Kind::ZooKeeper) TRY(reader.add_znodes(claim.name));
         if (claim.kind == Claim::Kind::Bucket) TRY(reader.add_bucket(claim.name));
     }
     return reader.flush();

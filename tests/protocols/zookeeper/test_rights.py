@@ -80,6 +80,24 @@ def test_an_application_owns_its_subtrees(node, session, as_user):
     assert root.ask("count", "/shop-next") == [0]
 
 
+def test_an_application_is_restored_with_its_znodes(node, tmp_path):
+    told(node, "app", "create", "blog")
+    login = "root:" + password_of("root")
+    with kazoo(hosts_of(node.zookeeper), auth_data=[("digest", login)]) as root:
+        root.create("/blog/a/b", bytes(5000), makepath=True)
+        root.set("/blog/a", b"saved")
+        root.create("/blog/a/leader", ephemeral=True)
+        told(node, "backup", tmp_path)
+        root.delete("/blog/a/b")
+        root.create("/blog/newer")
+        for name in "copy", "blog":
+            told(node, "restore", tmp_path, "--app=blog", "--id=latest", "--yes", "--as", name)
+            assert [root.get_children(f"/{name}{path}") for path in ("", "/a")] == [["a"], ["b"]]
+            assert root.get(f"/{name}/a/b")[0] == bytes(5000)
+            assert root.exists(f"/{name}/a").version == 1
+            assert root.create(f"/{name}/a/", sequence=True).endswith("0002")
+
+
 def test_java_logs_in_by_sasl_with_an_access_key(node, as_user, tmp_path):
     add_user(node, "storm", "--role", "writer")
     key, root = told(node, "user", "key", "storm"), as_user("root")

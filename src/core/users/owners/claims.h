@@ -19,6 +19,8 @@ struct Claim {
         if (kind == Kind::Mqtt && is_prefix && std::string(other) + "/" == name) return true;
         return is_prefix ? other.starts_with(name) : other == name;
     }
+    // Locks and services describe the programs that run now.
+    bool is_restored() const { return kind != Kind::Lock && kind != Kind::Service; }
     bool operator==(const Claim&) const = default;
 };
 
