@@ -138,15 +138,17 @@ def test_disks_are_added_drained_lost_and_replaced_while_the_node_serves(start_c
     await_finding(second, "file-disk-failed")
     await_fragments(disk(first, "c"), 32)
     disk(first, "b").mkdir()
+    await_census(first, survives=1, ratio=1.5)
     poll(lambda: finished(first, "why").returncode == 0, PATIENCE, "the new disk")
 
+    # These are chosen now, because an upload beside a full node leaves fragments that are freed.
+    good = {path: path.read_bytes() for path in fragments(disk(first, "c"))[:2]}
     faults.leave_free(1000)
     await_finding(first, "file-disk-full")
     before = fragments(disk(second, "a"))
     files |= upload(first, 3)
     assert fragments(disk(second, "a")) == before
 
-    good = {path: path.read_bytes() for path in fragments(disk(first, "c"))[:2]}
     flipped, deleted = good
     flipped.write_bytes(bytes([good[flipped][0] ^ 1]) + good[flipped][1:])
     deleted.unlink()
