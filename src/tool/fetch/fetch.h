@@ -152,7 +152,7 @@ struct SavedKeys {
 Result<SavedKeys> save_keys(RecordSource& source, const users::Application& application,
                             const RestoreOptions& options);
 
-// Passes the etcd keys, the znodes, the retained messages and the buckets' settings of an application, as
+// Passes the etcd keys, znodes, retained messages and bucket settings of an application, as
 // encoded parts of edge/application/small_data.h. Requires: a loaded source.
 using TakePart = std::function<Result<>(const Bytes&)>;
 Result<> read_small_data(const Job& job, const std::vector<users::Claim>& claims,

@@ -80,7 +80,8 @@ std::vector<admin::Finding> AppRestorer::findings() const {
     return admin::about_applications(
         {{admin::FindingCode::ApplicationPaused,
           "the cluster refuses the logins of " + count_text(paused, "paused application"),
-          "asterias app list shows the names. If a restore or a deletion was interrupted, repeat it. Otherwise run asterias app set NAME --no-paused"}});
+          "asterias app list shows the names. If a restore or a deletion was interrupted, "
+          "repeat it. Otherwise run asterias app set NAME --no-paused"}});
 }
 
 }  // namespace asterias::app
