@@ -15,6 +15,8 @@
 
 namespace asterias::kv {
 
+struct CompiledRights;
+
 // What a script gets from a coordinator that runs it over several groups. The coordinator runs the
 // script several times, and needs each run to repeat the one before it.
 // Threading: the thread of the evaluation.
@@ -61,6 +63,7 @@ private:
 // A script that only reads never sees the variables of a library that one with more rights has set.
 struct Interpreters {
     lua::Interpreter writing, reading;
+    std::vector<std::shared_ptr<const CompiledRights>> rights;  // of the last users
 };
 
 // The user key at which a SCAN of a script goes on, by its cursor.

@@ -17,7 +17,28 @@
 #include "facet/script/shebang.h"
 
 namespace asterias::kv {
+
+struct CompiledRights {
+    std::string sent;  // as in TranslateLimits
+    users::Rights rules;
+    bool is_over_quota;
+};
+
 namespace {
+
+// Compiling the rules of a user takes longer than most scripts do.
+std::shared_ptr<const CompiledRights> compiled_rights(ScriptHost& host, std::string_view sent) {
+    constexpr size_t kUsersKept = 32;
+    if (!host.interpreters) host.interpreters = std::make_shared<Interpreters>();
+    auto& known = host.interpreters->rights;
+    for (const auto& one : known)
+        if (one->sent == sent) return one;
+    if (known.size() == kUsersKept) known.erase(known.begin());
+    const users::ScriptRights own = users::decode_script_rights(Bytes::copy(sent));
+    return known.emplace_back(std::make_shared<CompiledRights>(
+        std::string(sent), users::Rights(own.selectors, rights::vocabulary(), own.application),
+        own.is_over_quota));
+}
 
 // The commands that one script calls. Those on keys are steps of its Sequence, like the commands of
 // a transaction. The others are answered here.
@@ -33,7 +54,7 @@ public:
     const KeyspaceId keyspace;
     uint16_t database;  // SELECT changes it only for this script
     bool reads_only = false;
-    std::optional<users::Rights> rules;  // of its user, unless that may do everything
+    std::shared_ptr<const users::Rights> rules;  // of its user, unless that may do everything
 
 private:
     Reply call_on_keys(const resp::CommandSpec& spec, const resp::Request& words);
@@ -248,10 +269,10 @@ ScriptRun::ScriptRun(const Run& run)
       database(run.c.database),
       script_(run.c.whole) {
     if (limits.rights.empty()) return;
-    const users::ScriptRights sent = users::decode_script_rights(Bytes::copy(limits.rights));
-    rules.emplace(sent.selectors, rights::vocabulary(), sent.application);
-    limits.application = sent.application;
-    refuses_growth_ = sent.is_over_quota;
+    const auto compiled = compiled_rights(host, limits.rights);
+    rules = {compiled, &compiled->rules};
+    limits.application = rules->application();
+    refuses_growth_ = compiled->is_over_quota;
 }
 
 Reply ScriptRun::call(const resp::Request& words) {
