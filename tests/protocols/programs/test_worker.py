@@ -44,7 +44,8 @@ def test_a_sandbox_ends_with_a_worker_that_dies_as_the_program_begins(start_clus
     (outer,) = poll(lambda: children(worker, "bwrap"), PATIENCE, "bubblewrap")
     (first,) = poll(lambda: children(outer, "bwrap"), PATIENCE, "the first process")
     (measure,) = poll(lambda: children(worker, "sleep"), PATIENCE, "the measure")
-    poll(lambda: pathlib.Path(f"/proc/{first}", "root", "work").exists(), PATIENCE, "the walls")
+    root = pathlib.Path(f"/proc/{first}", "root")  # at first the host's, which may have that folder
+    poll(lambda: not root.samefile("/") and (root / "work").exists(), PATIENCE, "the walls")
     handles = [os.pidfd_open(pid) for pid in (first, measure)]
     try:
         os.kill(first, signal.SIGSTOP)
