@@ -4,8 +4,10 @@
 packet filter drops the packets, so the kernel needs no netem. `Volume` is a small file system.
 """
 import contextlib
+import fcntl
 import os
 import signal
+import struct
 import subprocess
 import sys
 import threading
@@ -191,6 +193,18 @@ class Volume:
             more = self.free() - leave
             if more > 0:
                 os.posix_fallocate(file.fileno(), file.tell(), more)
+
+    def lose_power(self):
+        """From now on, nothing reaches the device. What was not synced is gone after remount()."""
+        assert self.kind == "ext4" and os.path.ismount(self.path)
+        shutdown, without_flush = 0x8004587D, struct.pack("I", 2)  # EXT4_IOC_SHUTDOWN
+        folder = os.open(self.path, os.O_RDONLY)
+        fcntl.ioctl(folder, shutdown, without_flush)
+        os.close(folder)
+
+    def remount(self):
+        tell("umount", self.path)
+        tell("mount", "-o", "loop", self.path + ".image", self.path)
 
     def end(self):
         tell("umount", "--lazy", self.path)  # the programs of a killed node may still be ending

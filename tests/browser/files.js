@@ -125,3 +125,11 @@ await claim("a bucket shows its rules", async () => {
   await see("The bucket has none", card("CORS rules"));
   await auditWidths();
 });
+
+await claim("the storage shows the code of each bucket", async () => {
+  await redis("FILE.CREATE", "large");
+  await page.goto(`${places.dev}#files`);
+  await press("Storage");
+  await see(/large\s*log/, card("Codes"));
+  await auditWidths();
+});

@@ -15,6 +15,7 @@ from _locks import code_of, fields, surely
 from _packs import packs_of
 from _released import FOLDER, Released
 from _s3 import client, content
+from _sandbox import put_on_volumes
 from _sites import Standby, await_copy, site
 from _tap import PATIENCE, poll
 
@@ -202,6 +203,36 @@ def test_impossible_codes_are_refused_and_quotas_count_the_bytes(node):
     await_fragments(node.data, 0)
 
 
+def test_a_file_sets_the_code_and_the_scrub_rebuilds_what_nobody_reads(start_cluster, tmp_path):
+    node, other, _ = start_cluster(options=["--scrub-interval", "1s"]).nodes
+    (file := tmp_path / "cluster.toml").write_text('[bucket.videos]\ncode = "4+2"\n')
+    assert "needs 6 active nodes" in asterias(node, "apply", file, code=REFUSED)
+    assert surely(node, "FILE.BUCKETS") == []
+    file.write_text('[bucket.videos]\ncode = "2 + 1"\n')
+    asterias(node, "apply", file)
+    assert 'code = "2+1"' in asterias(node, "apply", "--export")
+    surely(node, "FILE.PUT", "videos/k", os.urandom(MIB))
+    await_census(node, ratio=1.5)
+    (path,) = fragments(other.data)
+    good = path.read_bytes()
+    path.write_bytes(bytes([good[0] ^ 1]) + good[1:])
+    poll(lambda: path.read_bytes() == good, PATIENCE, "the rebuilt fragment")
+
+
+def test_verify_reads_the_fragments(cluster, node):
+    coded(node, "copies")
+    upload(node, "k", size=MIB)
+    copies = fragments(cluster.directory)
+    assert len(copies) == 3
+    good = copies[0].read_bytes()
+    copies[0].write_bytes(good[::-1])
+    asterias(node, "verify", "@files")
+    poll(lambda: copies[0].read_bytes() == good, PATIENCE, "the rebuilt fragment")
+    for path in copies:
+        path.write_bytes(good[::-1])
+    assert b"b/k" in finished(node, "verify", "@files").stdout
+
+
 def test_a_node_is_removed_only_after_its_fragments_and_recover_names_the_loss(cluster, tmp_path):
     first, second, third = cluster.nodes
     coded(first)
@@ -287,10 +318,33 @@ def test_files_of_a_release_are_converted_after_the_upgrade():
         asterias(node, "verify", "@files")
 
 
+@pytest.mark.soak("hanging_disk")
+def test_a_hanging_disk_stops_neither_uploads_nor_freeing_nor_the_node(start_cluster, tmp_path):
+    """A disk whose syncs never return is given up, and its node still stops in order (1 min)."""
+    cluster = with_disks(Cluster())
+    node = cluster.nodes[0]
+    faults = _disk.Disk(_disk.build(tmp_path), tmp_path / "control", str(disk(node, "a")))
+    node.prefix = faults.prefix()
+    start_cluster(cluster)
+    coded(node)
+    files = upload(node, 1, size=12 * MIB)
+    faults.set(sync_ms=3_600_000)
+    files |= upload(node, 2, size=12 * MIB)
+    await_finding(node, "file-disk-failed")
+    await_census(node, survives=1, ratio=1.5)
+    expect_files(node, files)
+    surely(node, "FILE.DELETE", "b/", "PREFIX")
+    await_fragments(disk(node, "b"), 0)
+    assert node.terminate() == 0
+
+
+@pytest.mark.namespaces
 @pytest.mark.soak("fragments")
 def test_six_nodes_lose_two_under_load_and_no_acknowledged_file(start_cluster):
-    """With the code 4+2, two of six nodes are lost under load, and then all are killed (1 min)."""
-    cluster = start_cluster(nodes=6)
+    """With the code 4+2, two of six nodes are lost under load, and then all lose power (1 min)."""
+    cluster = Cluster(nodes=6)
+    volumes = put_on_volumes(cluster, 2000)
+    start_cluster(cluster)
     node, lost = cluster.nodes[0], cluster.nodes[-2:]
     surely(node, "FILE.CREATE", "b")
     files = upload(node, "first", size=8 * MIB)
@@ -308,7 +362,13 @@ def test_six_nodes_lose_two_under_load_and_no_acknowledged_file(start_cluster):
         kill_together(lost)
         before = len(files)
         poll(lambda: len(files) > before + 20, PATIENCE, "uploads without two nodes")
-    cluster.restart(*cluster.running())
+    rest = cluster.running()
+    kill_together(rest)
+    for volume in volumes:
+        volume.lose_power()
+    for volume in volumes:
+        volume.remount()
+    cluster.revive(*rest)
     expect_files(node, files)
     for one, number in zip(lost, numbers):
         shutil.rmtree(one.data)

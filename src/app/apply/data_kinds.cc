@@ -18,6 +18,7 @@
 #include "facet/topic/settings.h"
 #include "facet/topic_commands/api.h"
 #include "proto/policy/policy.h"
+#include "service/fragment/status.h"
 #include "wire/json/document.h"
 
 namespace asterias::app::apply {
@@ -118,6 +119,9 @@ void check_bucket(const Kind&, const std::string& name, Object& bucket, Mistakes
     if (!file::is_bucket_name(name))
         return mistakes.push_back(
             {"", "a name has 3 to 63 lower-case letters, digits, dots and hyphens"});
+    if (const auto code = fragment::code_named(bucket["code"]);
+        bucket.has("code") && passes(code, "code", mistakes))
+        bucket.values["code"] = text_of(*code);
     if (const auto open = bucket.values.extract("public"))
         if (!bucket.values.emplace("policy", public_policy(name, items_in(open.mapped()))).second)
             mistakes.push_back({"public", "give either public or policy"});
@@ -129,6 +133,7 @@ void check_bucket(const Kind&, const std::string& name, Object& bucket, Mistakes
 
 Result<Objects> read_buckets(const Kind& kind, Cluster& cluster) {
     Objects all;
+    bool needs_codes = false;
     for (const resp::Value& item : TRY(cluster.list(api::FileBuckets{}))) {
         const auto row = kv::from_reply<api::BucketRow>(item);
         Object& object = all[row.name];
@@ -138,11 +143,18 @@ Result<Objects> read_buckets(const Kind& kind, Cluster& cluster) {
         if (!cluster.needs_details(kind, row.name)) continue;
         const Bytes text = TRY(cluster.ask(api::FilePolicy{row.name})).text;
         object.values["policy"] = text.empty() ? "{}" : sorted_json(TRY(json::parse(text)));
+        const auto wanted = cluster.wanted(kind.name).find(row.name);
+        needs_codes |= wanted == cluster.wanted(kind.name).end() || wanted->second.has("code");
     }
+    if (!needs_codes) return all;
+    const json::Value storage = TRY(cluster.get("storage"));
+    for (const json::Value& row : storage.array("buckets"))
+        if (const auto found = all.find(row.string("name")); found != all.end())
+            found->second.values["code"] = row.string("code");
     return all;
 }
 
-Result<> find_bucket_obstacles(Cluster&, const Change& change, Mistakes& obstacles) {
+Result<> find_bucket_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
     if (!change.wanted && change.present->facts.contains("content"))
         obstacles.push_back(
             {"",
@@ -150,6 +162,12 @@ Result<> find_bucket_obstacles(Cluster&, const Change& change, Mistakes& obstacl
     if (change.present && change.changed["versioning"] == "off")
         obstacles.push_back(
             {"versioning", "versioning cannot be off again, but it can be suspended"});
+    const auto code = fragment::code_named(change.changed["code"]);
+    if (!code) return {};
+    const json::Value list = TRY(cluster.get("node"));
+    const auto is_active = [](const json::Value& node) { return node.string("state") == "active"; };
+    passes(fragment::check_nodes(*code, std::ranges::count_if(list.array("nodes"), is_active)),
+           "code", obstacles);
     return {};
 }
 
@@ -158,6 +176,8 @@ Result<> store_bucket(Cluster& cluster, const Change& change) {
     if (!change.present) TRY(cluster.tell(api::FileCreate{change.name}));
     if (changed.has("versioning") && changed["versioning"] != "off")
         TRY(cluster.tell(api::FileVersioning{change.name, changed["versioning"]}));
+    if (changed.has("code"))
+        TRY(cluster.run("storage", "set", {{"bucket", change.name}, {"code", changed["code"]}}));
     if (!changed.has("policy")) return {};
     return cluster.tell(
         api::FilePolicy{change.name, changed["policy"] == "{}" ? "" : changed["policy"]});
@@ -325,6 +345,7 @@ Kind bucket_kind() {
         .name = "bucket",
         .fields =
             {{"versioning", Type::Text, "off", Use::Changeable, {"off", "enabled", "suspended"}},
+             {"code", Type::Text, "log"},
              {"policy", Type::Json, "{}"},
              {"public", Type::List}},
         .check = check_bucket,

@@ -2,6 +2,7 @@
 // Threading: plain data.
 #pragma once
 
+#include "facet/file/codes.h"
 #include "facet/file/settings.h"
 #include "facet/mqtt/calls.h"
 #include "facet/zookeeper/tree.h"
@@ -18,7 +19,8 @@ struct SmallData {
         file::Versioning versioning{};
         file::Settings settings{};
         file::EventRules events{};
-        WIRE_FIELDS(shown, versioning, settings, events)
+        chunk::Code code{};
+        WIRE_FIELDS(shown, versioning, settings, events, code)
     };
     std::vector<EtcdKey> etcd_keys{};
     std::vector<mqtt::Message> retained{};

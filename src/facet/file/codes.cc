@@ -19,10 +19,10 @@ FileOutcome<Nothing> set_code(Store& store, const SetCode& call) {
 
 FileOutcome<Codes> read_codes(Store& store, const ReadCodes& call) {
     Codes codes = store.get_as<Codes>(key_of(Table::Codes)).value_or(Codes());
-    if (codes.stamp == 0 || !call.with_buckets) return codes;
+    if (!call.with_buckets) return codes;
     for (const kv::Pair& pair : store.with_prefix(key_of(Table::Bucket), kBucketsMax)) {
         const auto bucket = members::decode<StoredBucket>(pair.value).value();
-        if (!bucket.code.is_log()) codes.buckets.push_back({bucket.shown.name, bucket.code});
+        codes.buckets.push_back({bucket.shown.name, bucket.code});
     }
     return codes;
 }

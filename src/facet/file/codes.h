@@ -16,9 +16,9 @@ struct SetCode {
 };
 
 struct Codes {
-    // Changes when stored blobs may need another code. It is 0 if no bucket has ever had a code.
+    // Changes when stored blobs may need another code. It is 0 if that has never happened.
     uint64_t stamp = 0;
-    std::vector<SetCode> buckets{};  // those that do not use the log, if they were asked for
+    std::vector<SetCode> buckets{};  // if they were asked for
     WIRE_FIELDS(stamp, buckets)
 };
 struct ReadCodes {

@@ -62,8 +62,9 @@ struct Feature {
 
     // `asterias verify` and the scrub call `verify` once all replicas prove to have the same data.
     // `asterias why` then shows a fault under the code `fault`, until a later run finds none.
-    port::Task<Result<std::optional<ContentFault>>> (*verify)(ClusterAccess&,
-                                                              ComparePace) = nullptr;
+    // `is_ordered` is false for the scrub.
+    port::Task<Result<std::optional<ContentFault>>> (*verify)(ClusterAccess&, ComparePace,
+                                                              bool is_ordered) = nullptr;
     FindingCode fault = FindingCode::DamageNotRepaired;
 
     // Names the records or files to which these elements belong, whose values no replica can read.

@@ -269,11 +269,14 @@ port::Task<Result<std::set<uint64_t>>> find_unreadable_blobs(ClusterAccess& acce
     }
 }
 
-// Reads the manifest of each version and the sizes of its chunks, but no content. A file that is
-// replaced or deleted meanwhile does not count. `access` outlives the task.
+// Reads the manifest of each version and the sizes of its chunks. A file that is replaced or
+// deleted meanwhile does not count. `access` outlives the task.
 // Errors: Unavailable, Cancelled (`pace` has ended), Closed.
 port::Task<Result<std::optional<ContentFault>>> find_broken_files(ClusterAccess& access,
-                                                                  ComparePace pace) {
+                                                                  ComparePace pace,
+                                                                  bool is_ordered) {
+    // Each node scrubs its fragments by itself.
+    if (is_ordered) CO_TRY(co_await fragment::read_all(access, pace));
     auto unreadable = CO_TRY(co_await find_unreadable_blobs(access, pace));
     FileCheck check(access, std::move(pace), std::move(unreadable));
     const Result<> checked = co_await check.run();

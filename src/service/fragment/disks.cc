@@ -12,7 +12,7 @@ namespace asterias::fragment {
 namespace {
 
 constexpr const char *kListOfDisks = "disks", *kMarkFile = "/asterias-fragments";
-constexpr Duration kOpeningTime = seconds(2), kHangingAfter = seconds(30);
+constexpr Duration kOpeningTime = seconds(2);
 constexpr Duration kRestAfterIoError = seconds(60);
 constexpr size_t kDamagedKept = 10'000;
 
@@ -67,10 +67,7 @@ port::Task<> Disks::watch() {
     for (const DiskPtr& disk : std::vector(all_)) {
         if (disk->error && !disk->is_listed) {
             forget(disk);
-        } else if (disk->probed_since) {
-            disk->is_hanging = access_.now() > *disk->probed_since + kHangingAfter;
-            if (disk->is_hanging) note_error(*disk, {Errc::Timeout, "it does not answer"});
-        } else if (access_.now() >= disk->next_probe && !access_.closing()) {
+        } else if (!disk->is_probed && access_.now() >= disk->next_probe && !access_.closing()) {
             access_.scope().spawn("fragment.probe", probe(disk));
         }
     }
@@ -89,13 +86,13 @@ port::Task<Result<>> Disks::open() {
 }
 
 port::Task<> Disks::probe(DiskPtr disk) {
-    disk->probed_since = access_.now();
+    disk->is_probed = true;
     const Result<> examined = co_await examine(disk);
-    disk->probed_since.reset();
-    disk->is_hanging = false;
+    disk->is_probed = false;
     if (examined || (examined.error().code == Errc::Limit && disk->lock)) co_return;
     note_error(*disk, examined.error());
-    disk->lock.reset();  // so that the disk can be unmounted
+    // Without the lock, the disk can be unmounted. But on a disk that hangs, closing it may hang.
+    if (examined.error().code != Errc::Timeout) disk->lock.reset();
 }
 
 port::Task<Result<>> Disks::examine(DiskPtr disk) {
@@ -146,7 +143,7 @@ void Disks::forget(const DiskPtr& disk) {
 std::vector<Disks::DiskPtr> Disks::order_for(const Name& name) const {
     std::multimap<std::tuple<bool, bool, double>, DiskPtr> ranked;
     for (const DiskPtr& disk : all_) {
-        if (!disk->lock || disk->is_hanging) continue;
+        if (!disk->lock) continue;
         const uint64_t hash = stable_hash(disk->mark.str() + big_endian(name.fragment.nonce));
         const double chance = std::ldexp(static_cast<double>(hash | 1), -64);
         const double rank = -std::log(chance) / static_cast<double>(disk->space.total | 1);
@@ -203,7 +200,8 @@ port::Task<Result<Bytes>> Disks::load_from(DiskPtr disk, Name name) {
     auto content = co_await disk->volume->load(path_of(name), bytes);
     if (content && name.matches(*content))
         damaged_.erase({disk->path, name.fragment.nonce});
-    else if (!content && content.error().code == Errc::Limit)
+    else if (!content &&
+             (content.error().code == Errc::Limit || content.error().code == Errc::Timeout))
         content = fail(Errc::Unavailable, content.error().context);
     else if (content || content.error().code != Errc::NotFound) {
         const std::string what = "the fragment " + disk->path + "/" + path_of(name) + " is damaged";

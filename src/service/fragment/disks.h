@@ -25,10 +25,9 @@ public:
         port::Space space{};
         std::set<Folder> folders{};  // that are known to be durable
         std::optional<std::string> error{};
-        std::optional<Instant> probed_since{};
         Instant next_probe{};
         size_t writes = 0;
-        bool is_listed = true, is_hanging = false;
+        bool is_listed = true, is_probed = false;
 
         bool works() const { return lock && !error; }
         bool has_room() const;

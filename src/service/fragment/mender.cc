@@ -30,13 +30,6 @@ void count_stripe(const chunk::Row& row, const Plan& plan, Census& census) {
         blobs.push_back(row.place.blob);
 }
 
-// Returns the call for the next page, if there is one.
-std::optional<chunk::ListRows> call_after(const kv::Page<chunk::Row>& page, chunk::ListRows call) {
-    if (!page.has_more || page.items.empty()) return std::nullopt;
-    call.from = {page.items.back().place.blob, page.items.back().place.index + 1};
-    return call;
-}
-
 bool keeps_stripe(const chunk::Row& row, const Plan& plan) {
     return plan.step == Plan::Step::Rebuild &&
            std::ranges::equal(plan.targets, row.stripe.value().fragments,
@@ -83,8 +76,10 @@ port::Task<> Mender::run() {
 port::Task<Result<>> Mender::notice_codes() {
     if (!site::expect_primary(*access_.catalogue())) co_return Result<>();
     const file::Codes codes = CO_TRY(co_await ask_files(access_, file::ReadCodes{true}));
-    if (codes.buckets.empty()) co_return Result<>();
-    co_return co_await announce_use(access_, codes.buckets[0].code.parity);
+    for (const file::SetCode& bucket : codes.buckets)
+        if (codes.stamp != 0 && !bucket.code.is_log())
+            co_return co_await announce_use(access_, bucket.code.parity);
+    co_return Result<>();
 }
 
 port::Task<Mender::Sight> Mender::look() {
@@ -265,6 +260,7 @@ port::Task<Result<>> Mender::record(Tally tally, Sight sight) {
     catalogue::FragmentUse use{tally.parity};
     const file::Codes codes = CO_TRY(co_await ask_files(access_, file::ReadCodes{true}));
     for (const file::SetCode& bucket : codes.buckets) {
+        if (bucket.code.is_log()) continue;
         const chunk::Code code = possible_code(sight.holders, bucket.code);
         use.survives = std::min(use.survives, code.is_log() ? bucket.code.parity : code.parity);
     }

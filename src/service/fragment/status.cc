@@ -1,5 +1,6 @@
 #include "service/fragment/status.h"
 
+#include "base/ascii.h"
 #include "core/catalogue/fragments.h"
 #include "core/catalogue/nodes.h"
 #include "core/site/phase.h"
@@ -23,15 +24,7 @@ Result<> check_code(const catalogue::Catalogue& known, chunk::Code code) {
         return fail(Errc::Conflict,
                     "codes need all nodes at this version. First run asterias upgrade finalize");
     TRY(site::expect_primary(known));
-    if (code.data < 2) return {};
-    const auto active = std::ranges::count_if(known.nodes, &catalogue::Member::active);
-    const size_t needed = std::max<size_t>(code.width(), replicas_for(code));
-    if (std::cmp_less(active, needed))
-        return fail(Errc::Conflict,
-                    "the code " + text_of(code) + " needs " + std::to_string(needed) +
-                        " active nodes, and the cluster has " + std::to_string(active) +
-                        ". Add nodes, or choose the code copies");
-    return {};
+    return check_nodes(code, std::ranges::count_if(known.nodes, &catalogue::Member::active));
 }
 
 // Chunk groups that are created later take the number of replicas from the first one.
@@ -48,6 +41,28 @@ port::Task<Result<>> add_replicas(node::ClusterAccess& access, uint32_t copies) 
     };
     CO_TRY(co_await access.change_catalogue(raise));
     co_return Result<>();
+}
+
+// A node checks a whole fragment before it returns any part of it. Returns the most bytes that one
+// node has read. The rows outlive the task.
+port::Task<Result<uint64_t>> read_rows(node::ClusterAccess& access, GroupId group,
+                                       std::span<const chunk::Row> rows) {
+    std::vector<port::Task<Result<Bytes>>> loads;
+    std::map<NodeId, uint64_t> bytes;
+    uint64_t most = 0;
+    for (const chunk::Row& row : rows)
+        for (size_t i = 0; row.stripe && i < row.stripe->fragments.size(); ++i) {
+            const ToLoad wanted{Chunk{group, row.place}.name_of(*row.stripe, i), {0, 1}};
+            const NodeId node = wanted.name.fragment.node;
+            most = std::max(most, bytes[node] += wanted.name.bytes);
+            loads.push_back(
+                call_holder(access, node, kLoadCall, members::encode(wanted), seconds(40)));
+        }
+    const auto answers = co_await access.run_all(std::move(loads));
+    for (const Result<Bytes>& answer : answers)
+        if (!answer && answer.error().code == Errc::Timeout)
+            co_return fail(Errc::Unavailable, answer.error().context);
+    co_return most;
 }
 
 std::string promise_of(chunk::Code code) {
@@ -82,6 +97,26 @@ void add_disk_finding(const DiskReport& disk, std::vector<admin::Finding>& all) 
 
 }  // namespace
 
+Result<chunk::Code> code_named(std::string_view name) {
+    std::string text = lower_case(name);
+    std::erase(text, ' ');
+    if (const auto code = chunk::code_in(text)) return *code;
+    return fail(Errc::InvalidArgument,
+                "a code is log, copies, or DATA+PARITY such as 2+1, with 2 to 12 fragments of "
+                "data and 1 to 3 of parity");
+}
+
+Result<> check_nodes(chunk::Code code, int64_t active) {
+    if (code.data < 2) return {};
+    const size_t needed = std::max<size_t>(code.width(), replicas_for(code));
+    if (std::cmp_less(active, needed))
+        return fail(Errc::Conflict,
+                    "the code " + text_of(code) + " needs " + std::to_string(needed) +
+                        " active nodes, and the cluster has " + std::to_string(active) +
+                        ". Add nodes, or choose the code copies");
+    return {};
+}
+
 port::Task<Result<Status>> ask_status(node::ClusterAccess& access, bool counts_anew) {
     if (access.catalogue()->level < kv::Level::Histories) co_return Status();
     kv::Command any{.op = kv::Op::Version, .keys = {Bytes::literal(catalogue::kRecordKey)}};
@@ -108,25 +143,44 @@ port::Task<Result<Status>> describe(node::ClusterAccess& access) {
     co_return status;
 }
 
+port::Task<Result<>> read_all(node::ClusterAccess& access,
+                              std::function<std::optional<uint64_t>()> pace) {
+    constexpr size_t kRowsAtOnce = 8;
+    const node::CataloguePtr known = access.catalogue();
+    if (!fragment_use_of(*known)) co_return Result<>();
+    for (const catalogue::Keyspace& keyspace : known->keyspaces)
+        for (std::optional call = chunk::ListRows(); call && kv::is_chunks(keyspace.facet());) {
+            const auto page = CO_TRY(co_await list_rows(access, keyspace.group(), *call));
+            call = call_after(page, *call);
+            for (std::span rest(page.items); !rest.empty() && !access.closing();) {
+                const auto rows = rest.first(std::min(rest.size(), kRowsAtOnce));
+                rest = rest.subspan(rows.size());
+                const std::optional<uint64_t> rate = pace();
+                if (!rate) co_return fail(Errc::Cancelled, "the check was cancelled");
+                const Instant began = access.now();
+                const uint64_t bytes = CO_TRY(co_await read_rows(access, keyspace.group(), rows));
+                if (*rate > 0)
+                    co_await access.pause(began + microseconds(bytes * 1'000'000 / *rate) -
+                                          access.now());
+            }
+        }
+    co_return Result<>();
+}
+
 port::Task<Result<std::string>> set_code(node::ClusterAccess& access, std::string bucket,
                                          std::string name) {
-    const auto code = chunk::code_in(name);
-    if (!code)
-        co_return fail(
-            Errc::InvalidArgument,
-            "a code is log, copies, or DATA+PARITY such as 2+1, with 2 to 12 fragments of "
-            "data and 1 to 3 of parity");
-    CO_TRY(check_code(*access.catalogue(), *code));
-    kv::Command change = file::command_of(file::SetCode{bucket, *code});
+    const chunk::Code code = CO_TRY(code_named(name));
+    CO_TRY(check_code(*access.catalogue(), code));
+    kv::Command change = file::command_of(file::SetCode{bucket, code});
     const kv::Reply reply = CO_TRY(co_await access.ask_facet(std::move(change), kGroupTime));
     if (reply.kind != kv::Reply::Kind::Bulk)
         co_return fail(Errc::NotFound,
                        "there is no such bucket. asterias file ls lists the buckets");
-    if (!code->is_log()) CO_TRY(co_await announce_use(access, code->parity));
-    if (code->data < 2 || code->parity < 2) co_return promise_of(*code);
-    CO_TRY(co_await add_replicas(access, replicas_for(*code)));
-    co_return promise_of(*code) + " The keyspaces of all files get at least " +
-        std::to_string(replicas_for(*code)) + " replicas.";
+    if (!code.is_log()) CO_TRY(co_await announce_use(access, code.parity));
+    if (code.data < 2 || code.parity < 2) co_return promise_of(code);
+    CO_TRY(co_await add_replicas(access, replicas_for(code)));
+    co_return promise_of(code) + " The keyspaces of all files get at least " +
+        std::to_string(replicas_for(code)) + " replicas.";
 }
 
 std::string survival_text(uint64_t nodes) {

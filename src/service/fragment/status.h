@@ -2,6 +2,7 @@
 // Threading: values, and shard 0 for the tasks, which `access` outlives.
 #pragma once
 
+#include "facet/chunk/code.h"
 #include "service/cluster/access.h"
 #include "wire/admin/findings.h"
 
@@ -56,10 +57,19 @@ struct Status {
                 unreadable_files)
 };
 
+// Errors: InvalidArgument.
+Result<chunk::Code> code_named(std::string_view name);
+// Errors: Conflict, if so many active nodes cannot keep the code's promise.
+Result<> check_nodes(chunk::Code code, int64_t active);
+
 // Asks the node that mends the stripes. The answer has no names of buckets or files.
 port::Task<Result<Status>> ask_status(node::ClusterAccess& access, bool counts_anew = false);
 // The same with these names.
 port::Task<Result<Status>> describe(node::ClusterAccess& access);
+// Has each node read its fragments, so that it rebuilds the damaged ones, or else a census misses
+// them. `pace` is a node::ComparePace. Errors: Unavailable, Cancelled.
+port::Task<Result<>> read_all(node::ClusterAccess& access,
+                              std::function<std::optional<uint64_t>()> pace);
 // Gives a bucket the code of that name, and returns what the operator should know about it.
 // Errors: InvalidArgument, NotFound, Conflict (the cluster cannot keep the code's promise).
 port::Task<Result<std::string>> set_code(node::ClusterAccess& access, std::string bucket,

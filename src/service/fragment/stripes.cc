@@ -74,6 +74,12 @@ port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, 
     co_return message_in<kv::Page<chunk::Row>>(outcome.reply.text);
 }
 
+std::optional<chunk::ListRows> call_after(const kv::Page<chunk::Row>& page, chunk::ListRows call) {
+    if (!page.has_more || page.items.empty()) return std::nullopt;
+    call.from = {page.items.back().place.blob, page.items.back().place.index + 1};
+    return call;
+}
+
 port::Task<Result<>> announce_use(node::ClusterAccess& access, uint8_t parity) {
     if (const auto use = fragment_use_of(*access.catalogue()); use && use->survives <= parity)
         co_return Result<>();

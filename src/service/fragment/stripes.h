@@ -27,6 +27,8 @@ kv::Command chunk_call(chunk::Call call, const auto& argument) {
 }
 port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, GroupId group,
                                                    chunk::ListRows call);
+// Returns the call for the next page, if there is one.
+std::optional<chunk::ListRows> call_after(const kv::Page<chunk::Row>& page, chunk::ListRows call);
 // The answer is empty if there is no @files.
 template <typename Question, typename Answer = Question::Answer>
 port::Task<Result<Answer>> ask_files(node::ClusterAccess& access, Question question) {

@@ -109,11 +109,11 @@ private:
         const std::string name = job_.as.substr(0, job_.as.find('/'));
         const resp::Value reply = TRY(job_.link.ask(api::FileCreate{name}));
         if (reply.is_error() || reply.integer == 0 || job_.is_loaded) return {};
-        if (saved.stamp || saved.is_versioned() || saved.has_event_rules ||
+        if (saved.stamp || saved.code.data > 1 || saved.is_versioned() || saved.has_event_rules ||
             !saved.shown.arrivals.empty())
             outcome_.notes.push_back("the new bucket " + name +
                                      " lacks the settings of the saved one, such as its policy, "
-                                     "versioning, lifecycle rules and notifications");
+                                     "erasure code, versioning, lifecycle rules and notifications");
         return {};
     }
 

@@ -30,7 +30,9 @@ import {
 } from "./parts.js";
 import { previewCard } from "./preview.js";
 import { param, textParam } from "./route.js";
+import { may } from "./session.js";
 import { Source } from "./source.js";
+import { storagePage } from "./storage.js";
 import { at, existing, goTo, nameLink, small, stored, visit } from "./stored.js";
 import { isInUse } from "./stream.js";
 import { baseOf, download, edited, folderOf, upload } from "./transfer.js";
@@ -195,6 +197,7 @@ function bucketsPage() {
     heading(
       "Files",
       "Buckets of files, also served over S3.",
+      may("view") && button("Storage", () => goTo({ storage: "1" })),
       button("Create a bucket", createBucket, { kind: "primary" }),
     ),
     trouble(error),
@@ -220,6 +223,7 @@ function bucketsPage() {
 }
 
 export function filesPage() {
+  if (param("storage")) return h("div.stack.titled", storagePage());
   if (param("rules")) return h("div.stack.titled", rulesPage(textParam("rules")));
   const [path, prefix] = [param("path"), param("prefix")];
   return h("div.stack.titled", path ? filePage(path) : prefix ? folderPage(prefix) : bucketsPage());

@@ -41,6 +41,8 @@ Result<void> fsync_directory(const std::string& path);
 Result<std::vector<std::string>> list_directory(const std::string& path);
 Result<port::Space> space_of(const std::string& path);
 
+class VolumeThreads;
+
 class EpollDisk final : public port::Disk {
 public:
     explicit EpollDisk(EpollShard& shard);
@@ -73,12 +75,7 @@ public:
     bool sync_inline() const { return pace_.run_inline(); }
     void record_sync(Duration took, bool was_inline, bool is_bulk);
     // Finishes the jobs of the disk thread; the shard's loop has ended.
-    void join() {
-        small_.workers.join();
-        bulk_.workers.join();
-        for (auto& [root, workers] : volume_workers_)
-            workers.join();
-    }
+    void join();
 
 private:
     EpollShard& shard_;
@@ -87,7 +84,7 @@ private:
     SyncPace pace_;
     std::optional<Duration> last_sync_;
     SyncThread small_{"ast-disk"}, bulk_{"ast-disk-bulk"};
-    std::map<std::string, Workers> volume_workers_;  // by root
+    std::map<std::string, std::shared_ptr<VolumeThreads>> volumes_;  // by root
 };
 
 }  // namespace asterias::runtime

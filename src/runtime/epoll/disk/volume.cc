@@ -1,5 +1,5 @@
-// A port::Volume with threads of its own. It writes past the page cache, which takes a tenth of the
-// processor time, and evicts nothing.
+// A port::Volume with threads of its own. It bypasses the page cache, which takes a tenth of the
+// processor time, and evicts nothing. Only a file that is read again enters that cache.
 #include "port/volume.h"
 
 #include <fcntl.h>
@@ -11,40 +11,128 @@
 #include "runtime/epoll/system.h"
 
 namespace asterias::runtime {
+
+// A job that takes too long is given up. Until it has returned, no other job is accepted, because
+// its late effect could undo theirs.
+class VolumeThreads : public std::enable_shared_from_this<VolumeThreads> {
+public:
+    explicit VolumeThreads(EpollShard& shard) : shard_(shard) {}
+
+    // `job` owns all that it touches.
+    template <typename Job, typename Value = std::invoke_result_t<Job&>>
+    port::Task<Value> run(Job job) {
+        const auto result = std::make_shared<Value>();
+        Awaiter finishing{*this, [result, own = std::move(job)] { *result = own(); }};
+        if (given_up_ > 0 || !co_await finishing)
+            co_return fail(Errc::Timeout, "it does not answer");
+        co_return std::move(*result);
+    }
+
+    // Leaves the threads of a hanging disk behind.
+    void end() {
+        if (given_up_ == 0) return workers_.join();
+        const std::lock_guard lock(mutex_);
+        left_behind_ = shared_from_this();
+    }
+
+private:
+    static constexpr size_t kThreads = 8;  // their syncs share the commits of the file system
+    static constexpr int kHangingSeconds = 30;
+
+    // Only the shard touches the members.
+    struct Call {
+        std::coroutine_handle<> waiter{};
+        port::TimerId timer{};
+        int seconds_left = kHangingSeconds;
+    };
+    struct Awaiter {
+        VolumeThreads& threads;
+        Workers::Job job;
+        const std::shared_ptr<Call> call = std::make_shared<Call>();
+
+        ~Awaiter() { call->waiter = {}; }
+        bool await_ready() const noexcept { return false; }
+        void await_suspend(std::coroutine_handle<> waiter) {
+            call->waiter = waiter;
+            threads.start(std::move(job), call);
+        }
+        bool await_resume() const { return call->seconds_left > 0; }
+    };
+
+    void start(Workers::Job job, const std::shared_ptr<Call>& call) {
+        count_down(call);
+        workers_.push([this, own = std::move(job), call]() mutable {
+            own();
+            const std::lock_guard lock(mutex_);
+            if (!left_behind_) shard_.deliver([this, call] { finish(*call); });
+        });
+    }
+    // It goes in steps, so that a pause of the whole process does not count.
+    void count_down(const std::shared_ptr<Call>& call) {
+        call->timer = shard_.timers().after(seconds(1), [this, call] {
+            if (--call->seconds_left > 0) return count_down(call);
+            ++given_up_;
+            if (call->waiter) call->waiter.resume();
+        });
+    }
+    void finish(Call& call) {
+        if (call.seconds_left == 0) {
+            --given_up_;
+            return;
+        }
+        shard_.timers().cancel(call.timer);
+        if (call.waiter) call.waiter.resume();
+    }
+
+    EpollShard& shard_;
+    size_t given_up_ = 0;
+    std::mutex mutex_;
+    std::shared_ptr<VolumeThreads> left_behind_;  // guarded by mutex_
+    Workers workers_{"ast-volume", kThreads};
+};
+
 namespace {
 
-constexpr size_t kThreadsOfVolume = 8;  // their syncs share the commits of the file system
 constexpr size_t kDirectBlock = 4096;
 
 size_t in_whole_blocks(size_t bytes) {
     return (bytes + kDirectBlock - 1) / kDirectBlock * kDirectBlock;
 }
 
-// Returns the content and then zeros, in whole blocks at an aligned address.
-Bytes aligned_copy(const Bytes& content) {
-    const size_t bytes = in_whole_blocks(content.size());
-    BytesBuilder buffer(bytes + kDirectBlock);
-    const auto address = reinterpret_cast<uintptr_t>(buffer.data());
-    const size_t skipped = in_whole_blocks(address) - address;
-    buffer.extend(skipped);
-    buffer.append(content.view());
-    std::memset(buffer.extend(bytes - content.size()), 0, bytes - content.size());
-    return buffer.take().suffix(skipped);
-}
+// Whole blocks at an aligned address.
+class DirectBuffer {
+public:
+    explicit DirectBuffer(size_t bytes) : buffer_(in_whole_blocks(bytes) + kDirectBlock) {
+        const auto address = reinterpret_cast<uintptr_t>(buffer_.data());
+        skipped_ = in_whole_blocks(address) - address;
+        buffer_.extend(skipped_);
+        blocks_ = {buffer_.extend(in_whole_blocks(bytes)), in_whole_blocks(bytes)};
+    }
+    std::span<uint8_t> blocks() const { return blocks_; }
+    Bytes take(size_t bytes) { return buffer_.take().slice(skipped_, bytes); }
 
-// Some file systems refuse direct writes only when the first one comes.
-Result<> write_directly(const Fd& file, Bytes rest, const std::string& path) {
-    bool is_direct = ::fcntl(file.get(), F_SETFL, O_DIRECT) == 0;
-    while (!rest.empty()) {
-        const ssize_t count = ::write(file.get(), rest.data(), rest.size());
-        if (count >= 0)
-            rest.remove_prefix(static_cast<size_t>(count));
+private:
+    BytesBuilder buffer_;
+    size_t skipped_ = 0;
+    std::span<uint8_t> blocks_;
+};
+
+// `call` is read or write. Returns the number of bytes, or -1 with errno. Some file systems refuse
+// direct transfers only when the first one comes.
+ssize_t transfer(auto call, const Fd& file, std::span<uint8_t> blocks, bool is_direct) {
+    is_direct = is_direct && ::fcntl(file.get(), F_SETFL, O_DIRECT) == 0;
+    size_t done = 0;
+    while (done < blocks.size()) {
+        const ssize_t count = call(file.get(), &blocks[done], blocks.size() - done);
+        if (count == 0) break;
+        if (count > 0)
+            done += static_cast<size_t>(count);
         else if (errno == EINVAL && std::exchange(is_direct, false))
             ::fcntl(file.get(), F_SETFL, 0);
         else if (errno != EINTR)
-            return errno_fail(errno, "write " + path);
+            return -1;
     }
-    return {};
+    return static_cast<ssize_t>(done);
 }
 
 bool is_on_device_of(const Fd& file, const std::string& path) {
@@ -62,9 +150,14 @@ Result<> store_whole(const std::string& path, const Bytes& content, const std::s
     const std::string aside = path + std::string(port::Volume::kUnfinished);
     const Fd file(::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
     if (!file.valid()) return errno_fail(errno, "create " + aside);
-    const Bytes blocks = aligned_copy(content);
+    const DirectBuffer buffer(content.size());
+    const std::span<uint8_t> blocks = buffer.blocks();
+    std::fill(std::copy_n(content.data(), content.size(), blocks.begin()), blocks.end(), 0);
     Result<> done;
-    const auto write = [&] { done = write_directly(file, blocks, aside); };
+    const auto write = [&] {
+        if (transfer(::write, file, blocks, true) != std::ssize(blocks))
+            done = errno_fail(errno, "write " + aside);
+    };
     is_on_device_of(file, gated) ? gate.pass(blocks.size(), write) : write();
     if (done && ::fdatasync(file.get()) != 0) done = errno_fail(errno, "sync " + aside);
     if (done && ::rename(aside.c_str(), path.c_str()) != 0)
@@ -74,45 +167,39 @@ Result<> store_whole(const std::string& path, const Bytes& content, const std::s
     return done;
 }
 
-Result<Bytes> load_first(const std::string& path, size_t bytes) {
+Result<Bytes> load_first(const std::string& path, size_t bytes, bool is_direct) {
     const Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     if (!file.valid()) return errno_fail(errno, "open " + path);
-    BytesBuilder content(bytes + 1);
-    uint8_t* const start = content.extend(bytes);
-    size_t have = 0;
-    while (have < bytes) {
-        const ssize_t count = ::read(file.get(), start + have, bytes - have);
-        if (count == 0) break;
-        if (count < 0 && errno != EINTR) return errno_fail(errno, "read " + path);
-        if (count > 0) have += static_cast<size_t>(count);
-    }
-    content.truncate(have);
-    return content.take();
+    DirectBuffer content(bytes);
+    const ssize_t count = transfer(::read, file, content.blocks(), is_direct);
+    if (count < 0) return errno_fail(errno, "read " + path);
+    return content.take(std::min(bytes, static_cast<size_t>(count)));
 }
 
 class EpollVolume final : public port::Volume {
 public:
-    EpollVolume(EpollShard& shard, Workers& workers, const port::VolumePlace& place)
-        : shard_(shard), workers_(workers), root_(place.root + "/"), gated_(place.node_directory) {}
+    EpollVolume(EpollShard& shard, VolumeThreads& threads, const port::VolumePlace& place)
+        : shard_(shard), threads_(threads), root_(place.root + "/"), gated_(place.node_directory) {}
 
     port::Task<Result<>> make_folder(std::string path) override {
-        return run_on(workers_, shard_, [whole = root_ + path]() -> Result<> {
+        return threads_.run([whole = root_ + path]() -> Result<> {
             if (::mkdir(whole.c_str(), 0700) != 0 && errno != EEXIST)
                 return errno_fail(errno, "create directory " + whole);
             return sync_parent_of(whole);
         });
     }
     port::Task<Result<>> store(std::string path, Bytes content) override {
-        return run_on(workers_, shard_,
-                      [whole = root_ + path, own = std::move(content), gated = gated_,
-                       &gate = shard_.common().gate] {
-                          prefer_throughput();
-                          return store_whole(whole, own, gated, gate);
-                      });
+        return threads_.run([whole = root_ + path, own = std::move(content), gated = gated_,
+                             &gate = shard_.common().gate] {
+            prefer_throughput();
+            return store_whole(whole, own, gated, gate);
+        });
     }
     port::Task<Result<Bytes>> load(std::string path, size_t bytes) override {
-        return run_on(workers_, shard_,
-                      [whole = root_ + path, bytes] { return load_first(whole, bytes); });
+        const size_t hash = std::hash<std::string>()(path);
+        const bool is_new = std::exchange(recent_[hash % recent_.size()], hash) != hash;
+        return threads_.run(
+            [whole = root_ + path, bytes, is_new] { return load_first(whole, bytes, is_new); });
     }
     port::Task<Result<std::vector<std::string>>> find(std::vector<std::string> paths) override {
         auto job = [root = root_, all = std::move(paths)]() -> Result<std::vector<std::string>> {
@@ -126,13 +213,13 @@ public:
             }
             return found;
         };
-        return run_on(workers_, shard_, std::move(job));
+        return threads_.run(std::move(job));
     }
     port::Task<Result<std::vector<std::string>>> list(std::string folder) override {
-        return run_on(workers_, shard_, [whole = root_ + folder] { return list_directory(whole); });
+        return threads_.run([whole = root_ + folder] { return list_directory(whole); });
     }
     port::Task<Result<>> remove(std::vector<std::string> paths) override {
-        return run_on(workers_, shard_, [root = root_, all = std::move(paths)]() -> Result<> {
+        return threads_.run([root = root_, all = std::move(paths)]() -> Result<> {
             for (const std::string& path : all)
                 if (const std::string whole = root + path;
                     ::unlink(whole.c_str()) != 0 && errno != ENOENT)
@@ -141,21 +228,29 @@ public:
         });
     }
     port::Task<Result<port::Space>> space() override {
-        return run_on(workers_, shard_, [root = root_] { return space_of(root); });
+        return threads_.run([root = root_] { return space_of(root); });
     }
 
 private:
     EpollShard& shard_;
-    Workers& workers_;
+    VolumeThreads& threads_;
     const std::string root_, gated_;
+    std::array<size_t, 16384> recent_{};  // the hashes of paths that were read
 };
 
 }  // namespace
 
 std::unique_ptr<port::Volume> EpollDisk::volume(const port::VolumePlace& place) {
-    Workers& workers =
-        volume_workers_.try_emplace(place.root, "ast-volume", kThreadsOfVolume).first->second;
-    return std::make_unique<EpollVolume>(shard_, workers, place);
+    std::shared_ptr<VolumeThreads>& threads = volumes_[place.root];
+    if (!threads) threads = std::make_shared<VolumeThreads>(shard_);
+    return std::make_unique<EpollVolume>(shard_, *threads, place);
+}
+
+void EpollDisk::join() {
+    small_.workers.join();
+    bulk_.workers.join();
+    for (const auto& [root, threads] : volumes_)
+        threads->end();
 }
 
 }  // namespace asterias::runtime

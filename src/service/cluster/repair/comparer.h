@@ -15,6 +15,7 @@ inline ComparePace steady_pace(uint64_t rate) {
 struct ComparePlan {
     ComparePace pace = steady_pace(0);
     bool notes_damage = false;  // marks a replica that cannot be read as damaged
+    bool is_ordered = false;    // by asterias verify
     bool needs_quorum = false;  // stop as soon as too few replicas are left for a repair
     NodeId damaged{};           // a node whose directory is known to be damaged
     std::function<void(const Comparison&)> progress{};  // called after each slice

@@ -99,7 +99,7 @@ port::Task<Verifier::Verified> Verifier::verify(GroupId group, ComparePlan plan,
     if (out.report.state == Report::kEqual) {
         if (group == kSystemGroup) own_doubt_.reset();
         if (const Feature* feature = access_.features().of(name); feature && feature->verify)
-            out.report = co_await check_content(*feature, group, plan.pace, out.report);
+            out.report = co_await check_content(*feature, group, plan, out.report);
         else
             co_await clear_doubt(group);
     }
@@ -134,9 +134,9 @@ port::Task<> Verifier::clear_doubt(GroupId group) {
     co_await edit_ledger(access_, [group](Ledger& ledger) { ledger.clear_doubt(group); });
 }
 
-port::Task<Report> Verifier::check_content(const Feature& feature, GroupId group, ComparePace pace,
+port::Task<Report> Verifier::check_content(const Feature& feature, GroupId group, ComparePlan plan,
                                            Report report) {
-    const auto checked = co_await feature.verify(access_, std::move(pace));
+    const auto checked = co_await feature.verify(access_, plan.pace, plan.is_ordered);
     if (!checked) {
         report.state = Report::kIncomplete;
         report.what = checked.error().context;
@@ -264,6 +264,7 @@ port::Task<> Verifier::carry_out(std::shared_ptr<Run> run) {
         report.state = Report::kComparing;
         const ComparePlan plan{.pace = pace,
                                .notes_damage = !run->order.report_only,
+                               .is_ordered = true,
                                .progress = [&report](const Comparison& found) {
                                    report.records = found.records;
                                    report.bytes = found.bytes;

@@ -72,7 +72,7 @@ private:
     // Runs the feature's own check on data that all replicas agree on, and keeps any fault in the
     // repair ledger. `feature` outlives the task.
     port::Task<admin::VerifiedKeyspace> check_content(const Feature& feature, GroupId group,
-                                                      ComparePace pace,
+                                                      ComparePlan plan,
                                                       admin::VerifiedKeyspace report);
     port::Task<> clear_doubt(GroupId group);
     port::Task<> carry_out(std::shared_ptr<Run> run);
