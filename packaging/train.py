@@ -22,7 +22,7 @@ from _tap import PATIENCE, expect, poll  # noqa: E402
 
 Address = tuple[str, int]
 
-DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", "consul")
+DOORS = ("etcd", "zookeeper", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", "consul")
 CALLS = 1000
 SCRIPT = "return(cjson.encode(redis.call('HINCRBY',KEYS[1],ARGV[1],1)))"
 COMMANDS = (
@@ -64,10 +64,12 @@ def generate_all(build: str, cluster: Cluster) -> None:
         generate(build, [cluster.leader().resp], "--commands", commands, "--pipeline", "16")
     # The first operation of a feature creates its groups, which takes a while.
     load("resp", "--mode", "lock", "--seconds", "3")
-    for door in ("etcd", "amqp"):
+    for door in ("etcd", "zookeeper", "amqp"):
         load(door, "--mode", "fill", "--seconds", "30", "--pipeline", "8", "--prefix", door)
     load("etcd", "--mode", "get", "--prefix", "etcd")
     load("etcd", "--mode", "watch", "--connections", "1", "--keys", "1")
+    for mode in ("set", "get"):
+        load("zookeeper", "--mode", mode, "--prefix", "zookeeper")
     load("amqp", "--mode", "consume", "--pipeline", "50", "--prefix", "amqp")
     cluster.nodes[0].call("TOPIC.CREATE", "log", "PARTITIONS", 3)
     for batch in ("1", "25"):

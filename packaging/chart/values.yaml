@@ -31,6 +31,7 @@ settings:
   http-port: 8080
   peer-port: 7400
   etcd-port: 2379
+  zookeeper-port: 2181
   amqp-port: 5672
   mqtt-port: 1883
   kafka-port: 9092
