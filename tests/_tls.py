@@ -15,7 +15,7 @@ def certificate(name, subject, signer=None, days=90, valid_for=f"IP:{HOST}"):
     openssl(
         *["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
         *["-keyout", f"{name}.key", "-out", f"{name}.crt", "-subj", f"/CN={subject}"],
-        *["-days", days, "-addext", f"subjectAltName={valid_for}"],
+        *["-utf8", "-days", days, "-addext", f"subjectAltName={valid_for}"],
         # Python 3.13 refuses a CA without keyUsage.
         *["-addext", "basicConstraints=critical,CA:FALSE" if signer else "keyUsage=keyCertSign"],
         *(["-CA", f"{signer}.crt", "-CAkey", f"{signer}.key"] if signer else []),

@@ -16,6 +16,11 @@ from _tap import PATIENCE, SHORT_PATIENCE, poll
 from kazoo.client import KazooClient
 
 JAR = "/usr/share/java/zookeeper.jar"
+# Debian's jar does not name these, but its TLS needs them.
+NETTY = [
+    f"/usr/share/java/netty-{name}.jar"
+    for name in ("codec", "resolver", "transport-native-unix-common")
+]
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dfile.encoding=UTF-8"]
 NO_NODE, NO_AUTH, NO_SPACE = -101, -102, -1
 CREATED, DELETED, CHANGED, CHILDREN = range(1, 5)
@@ -104,8 +109,10 @@ def packet_of(name, *values, xid=0):
 class Client(contextlib.AbstractContextManager):
     """Sends no pings. It takes over the session of the client `after`."""
 
-    def __init__(self, address, after=None, timeout_ms=40_000, login=None):
+    def __init__(self, address, after=None, timeout_ms=40_000, login=None, tls=None):
         self.socket = socket.create_connection(address, SHORT_PATIENCE)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname=HOST)
         self.input, self.events = self.socket.makefile("rb"), []
         self.zxid, *session = (after.zxid, after.id, after.password) if after else (0, 0, bytes(16))
         self.socket.sendall(encode("t", encode("iqiqt?", 0, self.zxid, timeout_ms, *session, 0)))
@@ -197,16 +204,17 @@ def digest_of(login):
 
 
 @contextlib.contextmanager
-def real_zookeeper():
-    """Yields the address of one server, whose super user logs in with super:secret."""
+def real_zookeeper(more=""):
+    """Yields the address of one server, whose super user logs in with super:secret.
+    `more` has further settings."""
     address = HOST, free_ports(1)[0]
     with tempfile.TemporaryDirectory() as data:
         settings = f"""dataDir={data} clientPortAddress={HOST} clientPort={address[1]} tickTime=2000
             admin.enableServer=false forceSync=no extendedTypesEnabled=true 4lw.commands.whitelist=*
-            DigestAuthenticationProvider.superDigest={digest_of("super:secret")}"""
+            DigestAuthenticationProvider.superDigest={digest_of("super:secret")} {more}"""
         (file := pathlib.Path(data, "zoo.cfg")).write_text("\n".join(settings.split()))
-        line = [*JAVA, "-Dznode.container.checkIntervalMs=86400000", "-cp", JAR]
+        line = [*JAVA, "-Dznode.container.checkIntervalMs=86400000", "-cp", ":".join([JAR, *NETTY])]
         line += ["org.apache.zookeeper.server.ZooKeeperServerMain", file]
-        with Child(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+        with Child(line, stdout=subprocess.DEVNULL):
             poll(lambda: "Mode" in word(address, "srvr", 2), PATIENCE, "ZooKeeper", OSError)
             yield address

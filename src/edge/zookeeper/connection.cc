@@ -111,8 +111,8 @@ void Connection::take_handshake(const Bytes& packet) {
     if (const edge::Guard* guard = gateway.options.guard; guard && sent->session == 0)
         sent->password =
             Bytes::copy(from_hex(guard->random_digits(2 * zk::kPasswordBytes)).value());
-    const zk::Attach wish{sent->session,   sent->password,     sent->timeout_ms,
-                          sent->last_zxid, gateway.about.node, peer_.address};
+    const zk::Attach wish{sent->session,      sent->password, sent->timeout_ms,  sent->last_zxid,
+                          gateway.about.node, peer_.address,  parts_.uptime_ms()};
     parts_.backend.run(zk::command_of(zk::Call::Attach, wish),
                        [this, self = anchor_.weak(), handshake = *sent,
                         asked = gateway.now()](const kv::Reply& reply) {

@@ -29,6 +29,7 @@ DoorParts::DoorParts(edge::Gateway& owner, Options settings)
       options(std::move(settings)),
       began(owner.now()),
       buffers_bytes_max(edge::unread_budget(owner.options, kBuffersBytesMax)),
+      watch_bytes_max(std::min(2 * buffers_bytes_max, kWatchBytesMax)),
       metrics(owner.registry),
       logins(owner.shard, owner.options.guard, "zookeeper"),
       wrong_passwords(owner.log.named("zookeeper")) {}
@@ -38,6 +39,8 @@ std::string_view DoorParts::obstacle() const {
         return "the cluster has not formed yet, or it waits for asterias upgrade finalize";
     return gateway.about.takes_writes() ? "" : "this site takes no writes";
 }
+
+int64_t DoorParts::uptime_ms() const { return (gateway.now() - began) / milliseconds(1); }
 
 namespace {
 

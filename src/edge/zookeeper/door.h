@@ -31,11 +31,12 @@ struct DoorParts {
 
     // Returns why the port can give no session now, or an empty text.
     std::string_view obstacle() const;
+    int64_t uptime_ms() const;
 
     edge::Gateway& gateway;
     const Options options;
     const Instant began;
-    const size_t buffers_bytes_max;
+    const size_t buffers_bytes_max, watch_bytes_max;
     size_t buffers_bytes = 0;
     Metrics metrics;
     Latency latency;

@@ -4,6 +4,7 @@
 #include "edge/shared/gateway.h"
 #include "facet/lua/sha1.h"
 #include "proto/zookeeper/sasl.h"
+#include "proto/zookeeper/subject.h"
 
 namespace asterias::edge_zookeeper {
 namespace {
@@ -20,7 +21,7 @@ Login::Login(DoorParts& parts, const port::PeerIdentity& peer)
     : parts_(parts), peer_(peer), timer_(parts.gateway.shard) {
     if (const auto address = port::Address::parse(peer.address_for_rights()))
         add({"ip", address->host});
-    if (peer.authenticated) add({"x509", peer.name, true});
+    if (peer.authenticated) add({"x509", zk::distinguished_name(peer.name), true});
     if (auto user = parts.logins.without_password(peer)) become(std::move(*user));
 }
 

@@ -145,7 +145,7 @@ void Session::submit() {
         next.bytes += zk::kLengthBytes + packet.size();
         next.writes |= is_write(request.op);
     }
-    if (parts_.watches.bytes > kWatchBytesMax &&
+    if (parts_.watches.bytes > parts_.watch_bytes_max &&
         watches_.bytes() > std::max(watch_bytes, kSmallBytes))
         return connection_.fail("this node has too many watches (zookeeper-watch-bytes-max)");
     next.part.may_grow = next.writes && user && gateway.admits_growth(*user);

@@ -21,9 +21,21 @@ std::string text_of(const char* separator, Lines lines) {
 }
 
 // Until the first session creates the keyspace, the first node counts as its leader.
-const char* mode_of(const edge::About& about) {
-    const NodeId leader = about.feed->leader_of(kv::Facet::ZooKeeper).value_or(NodeId(1));
-    return leader.value == about.node ? "leader" : "follower";
+bool leads(const edge::About& about) {
+    return about.feed->leader_of(kv::Facet::ZooKeeper).value_or(NodeId(1)).value == about.node;
+}
+
+const char* mode_of(const edge::About& about) { return leads(about) ? "leader" : "follower"; }
+
+// Solr reports a fault unless this number equals that of the servers in the mode "follower".
+std::string followers_of(const edge::About& about) {
+    if (!leads(about) || !about.layout) return "";
+    const std::string count =
+        to_string(std::ranges::count_if(about.layout().nodes, [&](const auto& node) {
+            return node.is_alive && node.id.value != about.node;
+        }));
+    return text_of(
+        "\t", {{"zk_followers", count}, {"zk_learners", count}, {"zk_synced_followers", count}});
 }
 
 std::string figures(const DoorParts& parts, std::string_view word, const zk::StatusView& tree) {
@@ -48,8 +60,8 @@ std::string figures(const DoorParts& parts, std::string_view word, const zk::Sta
                               {"zk_ephemerals_count", to_string(tree.ephemerals)},
                               {"zk_approximate_data_size", to_string(tree.bytes)},
                               {"zk_global_sessions", to_string(tree.sessions)},
-                              {"zk_uptime",
-                               to_string((parts.gateway.now() - parts.began) / milliseconds(1))}});
+                              {"zk_uptime", to_string(parts.uptime_ms())}}) +
+               followers_of(parts.gateway.about);
     return text_of(": ", {{"Zookeeper version", kVersion}}) +
            (word == "stat" ? "Clients:\n\n" : "") +
            text_of(": ", {{"Latency min/avg/max", least + "/" + mean + "/" + most},

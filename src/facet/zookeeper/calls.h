@@ -40,7 +40,8 @@ struct Attach {
     int64_t last_zxid = 0;
     uint64_t node = 0;
     std::string address{};
-    WIRE_FIELDS(session, password, timeout_ms, last_zxid, node, address)
+    int64_t uptime_ms = 0;  // of that node
+    WIRE_FIELDS(session, password, timeout_ms, last_zxid, node, address, uptime_ms)
 };
 struct Attached {
     int64_t session = 0;            // or 0 if it has expired

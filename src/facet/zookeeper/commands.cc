@@ -11,15 +11,42 @@ namespace {
 // A command takes no further request or record once it has written or read this much.
 constexpr size_t kStepBytes = 1024 * 1024;
 constexpr size_t kSubtreeStepNodes = 2048;
+constexpr size_t kGapsMost = 128;
+
+struct Gaps {
+    std::vector<int64_t> ends{};  // for each gap, the zxid before it and its own last one
+    WIRE_FIELDS(ends)
+};
+
+Gaps gaps_of(Tree& tree) { return tree.get_as<Gaps>(kv::key_of(Table::Gaps)).value_or(Gaps()); }
+
+// A node cannot tell whether it has started from an old copy of its disk. So its first session
+// skips all zxids that may have been used before the start.
+void skip_lost_zxids(Tree& tree, int64_t uptime_ms) {
+    const int64_t before = tree.head.zxid, agreed_ms = tree.run().context.agreed_time.earliest_ms;
+    tree.head.catch_up(agreed_ms ? std::min(tree.now_ms(), agreed_ms) : tree.now_ms(), uptime_ms);
+    if (tree.head.zxid == before) return;
+    tree.begin();
+    auto [ends] = gaps_of(tree);
+    if (ends.size() >= 2 * kGapsMost) ends.erase(ends.begin(), ends.begin() + 2);
+    ends.insert(ends.end(), {before, tree.head.zxid - 1});
+    tree.put_as(kv::key_of(Table::Gaps), Gaps{std::move(ends)});
+}
+
+bool is_lost(Tree& tree, int64_t zxid) {
+    const auto [ends] = gaps_of(tree);
+    return zxid > tree.head.zxid || (std::ranges::lower_bound(ends, zxid) - ends.begin()) % 2 == 1;
+}
 
 Attached attach_session(Tree& tree, const Attach& wish) {
+    skip_lost_zxids(tree, wish.uptime_ms);
     if (wish.session == 0) {
         ++tree.head.sessions;
     } else {
         const auto known = tree.live_session(wish.session);
         if (!known || !is_same_secret(known->password.view(), wish.password.view())) return {};
         // The client has seen writes that are lost, as when all disks went back to a copy.
-        if (wish.last_zxid > tree.head.zxid) {
+        if (is_lost(tree, wish.last_zxid)) {
             tree.end_session(wish.session);
             return {};
         }

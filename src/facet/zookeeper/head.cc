@@ -6,10 +6,18 @@
 namespace asterias::zookeeper {
 
 // The clock counts four million zxids in a millisecond, so writes never catch up with it.
+constexpr int64_t kPerMillisecond = int64_t{1} << 22;
+
 void Head::jump(int64_t now_ms) {
-    constexpr int64_t kJumpLeast = int64_t{1} << 30, kPerMillisecond = int64_t{1} << 22;
+    constexpr int64_t kJumpLeast = int64_t{1} << 30;
     zxid = began = logged = std::max(std::max(zxid, logged) + kJumpLeast,
                                      recovery::clock_ms_for_jumps(now_ms) * kPerMillisecond);
+}
+
+void Head::catch_up(int64_t now_ms, int64_t uptime_ms) {
+    const int64_t clock_ms = recovery::clock_ms_for_jumps(now_ms);
+    if (clock_ms - zxid / kPerMillisecond > std::max<int64_t>(uptime_ms, 0))
+        zxid = clock_ms * kPerMillisecond;
 }
 
 kv::Item restored(kv::Item item, int64_t now_ms) {

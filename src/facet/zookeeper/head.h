@@ -1,5 +1,5 @@
 // facet/zookeeper/head.h: the counters of the tree. The zxid jumps ahead when the tree is created,
-// restored or recovered, so that it passes every zxid that a client may have seen.
+// restored or recovered, and after a node has started, so that it passes every zxid that a client may have seen.
 // Threading: values.
 #pragma once
 
@@ -17,6 +17,8 @@ struct Head {
     WIRE_FIELDS(zxid, began, logged, era, nodes, bytes, ephemerals, sessions)
 
     void jump(int64_t now_ms);
+    // Moves the zxid to the clock, unless that has happened within `uptime_ms`. Sessions go on.
+    void catch_up(int64_t now_ms, int64_t uptime_ms);
 };
 
 // Returns the item of a backup as a restore loads it.

@@ -13,7 +13,14 @@
 
 namespace asterias::zookeeper {
 
-enum class Table : char { Change = 'c', Data = 'd', Ephemeral = 'e', Node = 'n', Session = 's' };
+enum class Table : char {
+    Change = 'c',
+    Data = 'd',
+    Ephemeral = 'e',
+    Gaps = 'g',
+    Node = 'n',
+    Session = 's'
+};
 
 struct Node {
     int64_t czxid = 0, mzxid = 0, pzxid = 0, ctime = 0, mtime = 0;

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "proto/zookeeper/packets.h"
 #include "proto/zookeeper/sasl.h"
+#include "proto/zookeeper/subject.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias;
@@ -9,6 +10,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const Bytes input = Bytes::copy({reinterpret_cast<const char*>(data), size});
     read_handshake(input, From::Client);
     Reader(input).acl();
+    distinguished_name(input.view());
     DigestResponse(input.view())
         .proofs([](std::string_view text) { return std::string(text); }, "");
     const auto request = read_request(input);

@@ -6,7 +6,8 @@ import pytest
 from _cli import REFUSED, USAGE
 from _cluster import Cluster
 from _tap import PATIENCE, poll
-from _users import add_user, close, http_as, operate, password_of
+from _tls import client_context
+from _users import add_user, admit_by_certificate, close, http_as, operate, password_of
 from _zookeeper import CREATED, JAR, JAVA, NO_AUTH, NO_NODE, NO_SPACE, OPEN, hosts_of, kazoo
 
 pytestmark = pytest.mark.together
@@ -96,6 +97,20 @@ def test_an_application_is_restored_with_its_znodes(node, tmp_path):
             assert root.get(f"/{name}/a/b")[0] == bytes(5000)
             assert root.exists(f"/{name}/a").version == 1
             assert root.create(f"/{name}/a/", sequence=True).endswith("0002")
+
+
+def test_a_certificate_names_the_user_and_an_identity(start_cluster, session, tmp_path):
+    cluster = start_cluster(nodes=1, zookeeper=True)
+    admit_by_certificate(cluster, tmp_path, "~/shop*")
+    shop, stranger = (
+        session(cluster.nodes[0], tls=client_context(tmp_path, name))
+        for name in ("shop", "stranger")
+    )
+    assert shop.create("/other") == stranger.create("/shop") == NO_AUTH
+    assert shop.create("/shop", acl=PRIVATE) == [b"/shop"]
+    assert shop.ask("get_acl", "/shop")[0] == [[31, b"x509", b"CN=shop"]]
+    shop.create("/shop/theirs", acl=[(31, "x509", "CN=stranger")])
+    assert shop.ask("get", "/shop/theirs", False) == NO_AUTH
 
 
 def test_java_logs_in_by_sasl_with_an_access_key(node, as_user, tmp_path):

@@ -1,11 +1,13 @@
 """Sessions, the order of events, probes, bad input, and the commands of an operator."""
 import re
+import shutil
 import socket
 import subprocess
 
 import pytest
 from _background import beside, counts_until
 from _cli import CHECK_FAILED, USAGE, assert_contains, asterias, finished, told
+from _released import FOLDER, Released
 from _tap import PATIENCE, poll
 from _zookeeper import (
     CHANGED,
@@ -13,6 +15,7 @@ from _zookeeper import (
     DELETED,
     NO_SPACE,
     OPEN,
+    Client,
     encode,
     hosts_of,
     packet_of,
@@ -133,17 +136,22 @@ def test_a_bad_packet_ends_only_its_connection(node, session):
 
 
 def test_sessions_and_watches_outlive_the_leader(cluster, session):
+    def followers(node):
+        return re.findall("zk_synced_followers\t(.*)", word(node.zookeeper, "mntr"))
+
     session(cluster.nodes[0])
     leader, (second, third) = cluster.leader("@zookeeper"), cluster.followers("@zookeeper")
     mover, stayer = session(leader), session(second)
     mover.create("/mine", mode=1)
     stayer.ask("exists", "/mine", True)
+    poll(lambda: followers(leader) == ["2"], PATIENCE, "two followers")
     leader.kill()
     session(third).ask("set", "/mine", b"new", -1)
     moved = session(third, after=mover)
     moved.ask("set_watches", mover.zxid, ["/mine"], [], [], [], [])
     assert moved.next_event() == stayer.next_event() == (CHANGED, "/mine")
     assert moved.ask("ephemerals", "/") == [[b"/mine"]]
+    poll(lambda: followers(second) + followers(third) == ["1"], PATIENCE, "one follower")
 
 
 def test_a_write_of_unknown_fate_loses_its_connection(start_cluster, session):
@@ -165,6 +173,39 @@ def test_a_new_era_or_tree_ends_all_sessions_and_raises_the_zxid(start_cluster, 
     assert old.is_cut_off() and session(node, after=old).timeout_ms == 0
     new = session(node)
     assert new.create("/held") == [b"/held"] and new.zxid > old.zxid
+
+
+def test_a_cold_copy_repeats_no_zxid_and_ends_the_sessions_that_saw_more(start_cluster, session):
+    cluster = start_cluster(nodes=1, zookeeper=True)
+    idle, witness = session(node := cluster.nodes[0]), session(node)
+    idle.create("/kept", mode=1)
+    node.kill()
+    copy = shutil.copytree(node.data, f"{node.data}.cold")
+    cluster.revive(node)
+    witness = session(node, after=witness)
+    witness.pipeline([("create", "/lost", b"", OPEN, 3)] * 10)
+    node.kill()
+    node.data = copy
+    cluster.revive(node)
+    first, *_ = session(node).pipeline([("set", "/", b"", -1)] * 20)
+    assert first[0].mzxid > witness.zxid
+    cluster.restart(node)
+    assert session(node, after=witness).timeout_ms == 0
+    assert session(node, after=idle).ask("ephemerals", "/") == [[b"/kept"]]
+
+
+def test_the_port_waits_until_an_upgrade_is_finalized(session):
+    cluster = Released(FOLDER / "c1d508a.tar.xz", "packs")
+    node = cluster.nodes[0]
+    node.join = cluster.nodes[1]  # all have new addresses
+    node.open_doors("zookeeper")
+    with cluster:
+        assert "not currently serving" in word(node.zookeeper, "srvr")
+        with pytest.raises(ConnectionError):
+            Client(node.zookeeper)
+        poll(lambda: "waits for asterias upgrade finalize" in node.log(), PATIENCE, "the reason")
+        cluster.finalize()
+        assert session(node).create("/new") == [b"/new"]
 
 
 def test_a_full_keyspace_refuses_only_growth(start_cluster, session):
