@@ -69,9 +69,13 @@ public:
     Result<> run(Task task, bool follows) {
         if (TRY(source_.ask(Op::Exists, top_)).code == Code::NoNode)
             return fail(Errc::InvalidArgument, source_.name() + " has no znode " + shown(top_));
-        TRY(pass(task));
+        if (task != Task::Compare)
+            caller_.tell(
+                "ZooKeeper does not show which znodes are containers or have a time to live, so their copies will not expire");
         if (follows) TRY(follow(task));
-        if (task != Task::Compare && tally_.problems == 0) TRY(pass(Task::Compare));
+        TRY(pass(task));
+        // A pass that has changed nothing is a comparison already.
+        if (tally_.written + tally_.removed > 0 && tally_.problems == 0) TRY(pass(Task::Compare));
         if (zookeeper::Reader(TRY(source_.ask(Op::GetChildren, "/zookeeper/quota")).body).count() >
             0)
             caller_.tell("left out: the quotas of ZooKeeper. Give an application a quota instead");
@@ -110,21 +114,32 @@ private:
     // The source may be a follower, which lags until it is told to sync.
     Result<int64_t> source_zxid() { return TRY(source_.ask(Op::Sync, top_)).zxid; }
 
-    Result<> pass(Task task) {
-        zxid_ = TRY(source_zxid());
-        tally_ = TRY(walk(source_, target_, top_, task));
+    Result<> pass(Task task, const ChangedZnodes* changed = nullptr) {
+        TRY(source_zxid());
+        tally_ = TRY(walk(source_, target_, top_, task, changed));
         written_ += tally_.written;
         removed_ += tally_.removed;
         return {};
     }
 
+    Result<> copy_changes(Task task) {
+        const int64_t zxid = TRY(source_zxid());
+        if (std::exchange(zxid_, zxid) == zxid) return {};
+        const auto changed = TRY(source_.take_changes(top_));
+        return pass(task, changed ? &*changed : nullptr);
+    }
+
+    // No watch reports a new ACL, so a whole pass must come after this.
     Result<> follow(Task task) {
+        TRY(copy_changes(task));
+        for (const auto& [path, reason] : tally_.listed)
+            caller_.tell(std::string(path).append(": ").append(reason));
         caller_.tell("following ZooKeeper; Ctrl-C or SIGTERM ends it");
         for (bool is_last = false; !is_last;) {
             std::this_thread::sleep_for(kLookEvery);
             is_last = is_stop_asked();
             TRY(target_.ask(Op::Sync, top_));  // keeps the session
-            if (TRY(source_zxid()) != zxid_) TRY(pass(task));
+            TRY(copy_changes(task));
         }
         return {};
     }
@@ -148,8 +163,8 @@ private:
     ZooKeeperPort source_, target_;
     const std::string top_;
     const Caller& caller_;
-    Tally tally_;       // of the last pass
-    int64_t zxid_ = 0;  // of the source, before that pass
+    Tally tally_;        // of the last pass
+    int64_t zxid_ = -1;  // of the source, before its changes were last taken
     uint64_t written_ = 0, removed_ = 0;
 };
 

@@ -7,6 +7,8 @@ namespace {
 
 constexpr int32_t kSessionTimeoutMs = 30'000;
 constexpr size_t kResponseBytesMost = size_t{512} * 1024 * 1024;
+constexpr size_t kChangedBytesMost = size_t{128} * 1024 * 1024, kChangeOverheadBytes = 128;
+constexpr int32_t kPersistentRecursive = 1;
 constexpr int kAttemptsMost = 40;
 constexpr Duration kAttemptPause = milliseconds(500);
 
@@ -34,9 +36,27 @@ Result<Bytes> ZooKeeperPort::read_packet() {
     return read_bytes(length);
 }
 
+Result<Bytes> ZooKeeperPort::read_response() {
+    using namespace zookeeper;
+    constexpr size_t kBytesBeforePath = 20;
+    for (;;) {
+        const Bytes packet = TRY(read_packet());
+        Reader in(packet);
+        if (in.i32() != kEventXid) return packet;
+        in.raw(kBytesBeforePath);
+        const Bytes changed = in.text();
+        if (!is_valid_path(changed.view()) || changed_bytes_ > kChangedBytesMost) changed_.reset();
+        for (std::string_view path = changed.view(); changed_ && path != "/";
+             path = parent_of(path))
+            if ((*changed_)[std::string(parent_of(path))].emplace(name_of(path)).second)
+                changed_bytes_ += kChangeOverheadBytes + path.size();
+    }
+}
+
 Result<> ZooKeeperPort::connect() {
     using namespace zookeeper;
     received_ = {};
+    changed_.reset();
     socket_.emplace(TRY(Socket::connect(address_, milliseconds(kSessionTimeoutMs), access_.tls)));
     TRY(socket_->write(packet_of({.timeout_ms = kSessionTimeoutMs}, From::Client)));
     if (read_handshake(TRY(read_packet()), From::Server).value_or(Handshake()).timeout_ms <= 0)
@@ -57,7 +77,7 @@ Result<std::vector<ZooKeeperPort::Response>> ZooKeeperPort::exchange(const Reque
     TRY(socket_.value().write(packets));
     std::vector<Response> responses;
     for (const zookeeper::Request& request : requests) {
-        zookeeper::Reader in(TRY(read_packet()));
+        zookeeper::Reader in(TRY(read_response()));
         in.require(in.i32() == request.xid);
         responses.push_back({in.i64(), static_cast<zookeeper::Code>(in.i32()), in.rest()});
         if (!in.ok()) return fail(Errc::Corrupt, "a response is malformed");
@@ -80,6 +100,17 @@ Result<std::vector<ZooKeeperPort::Response>> ZooKeeperPort::ask(const Requests& 
 
 Result<ZooKeeperPort::Response> ZooKeeperPort::ask(zookeeper::Op op, std::string_view path) {
     return TRY(ask({{.op = op, .path = Bytes::copy(path)}}))[0];
+}
+
+Result<std::optional<ChangedZnodes>> ZooKeeperPort::take_changes(std::string_view top) {
+    using namespace zookeeper;
+    if (!changed_ && can_watch_) {
+        const Request watch{
+            .op = Op::AddWatch, .path = Bytes::copy(top), .mode = kPersistentRecursive};
+        can_watch_ = TRY(ask({watch}))[0].code == Code::Ok;
+    }
+    changed_bytes_ = 0;
+    return can_watch_ ? std::exchange(changed_, ChangedZnodes()) : std::nullopt;
 }
 
 void ZooKeeperPort::close() {

@@ -2,10 +2,16 @@
 // Threading: one thread.
 #pragma once
 
+#include <map>
+#include <set>
+
 #include "client/client.h"
 #include "proto/zookeeper/packets.h"
 
 namespace asterias::app {
+
+// For each znode, the names of the children that have changed or have a changed descendant.
+using ChangedZnodes = std::map<std::string, std::set<std::string>>;
 
 class ZooKeeperPort {
 public:
@@ -23,6 +29,9 @@ public:
     // them again in a new session. Errors: Unavailable, Conflict (the login is refused), Corrupt.
     Result<std::vector<Response>> ask(const Requests& requests);
     Result<Response> ask(zookeeper::Op op, std::string_view path);
+    // Returns the changes within `top` since the last call, except those of ACLs. It returns nothing
+    // if they are unknown: at the first call, after a lost connection, and before ZooKeeper 3.6.
+    Result<std::optional<ChangedZnodes>> take_changes(std::string_view top);
     void close();
     std::string name() const { return address_.describe(); }
 
@@ -31,12 +40,15 @@ private:
     Result<std::vector<Response>> exchange(const Requests& requests);
     Result<Bytes> read_bytes(size_t count);
     Result<Bytes> read_packet();
+    Result<Bytes> read_response();
 
     port::Address address_;
     Access access_;
     std::optional<Socket> socket_;
     Bytes received_;
-    bool was_reached_ = false;
+    std::optional<ChangedZnodes> changed_;
+    size_t changed_bytes_ = 0;
+    bool was_reached_ = false, can_watch_ = true;
 };
 
 }  // namespace asterias::app

@@ -33,15 +33,17 @@ Paths take_round(Paths& waiting) {
     return round;
 }
 
-Result<std::vector<Znode>> read_znodes(ZooKeeperPort& side, const Paths& paths) {
+Result<std::vector<Znode>> read_znodes(ZooKeeperPort& side, const Paths& paths,
+                                       bool with_children) {
     ZooKeeperPort::Requests requests;
     for (const std::string& path : paths)
         for (const Op op : {Op::GetChildren, Op::GetAcl, Op::GetData})
-            requests.push_back({.op = op, .path = Bytes::copy(path)});
+            if (with_children || op != Op::GetChildren)
+                requests.push_back({.op = op, .path = Bytes::copy(path)});
     const auto responses = TRY(side.ask(requests));
     std::vector<Znode> all(paths.size());
     for (size_t i = 0; i < responses.size(); ++i) {
-        Znode& znode = all[i / 3];
+        Znode& znode = all[i / (with_children ? 3 : 2)];
         if (znode.code == Code::Ok) znode.code = responses[i].code;
         if (znode.code != Code::Ok) continue;
         Reader in(responses[i].body);
@@ -105,8 +107,8 @@ std::string reason_of(Code code) {
 
 class Walk {
 public:
-    Walk(ZooKeeperPort& source, ZooKeeperPort& target, Task task)
-        : source_(source), target_(target), task_(task) {}
+    Walk(ZooKeeperPort& source, ZooKeeperPort& target, Task task, const ChangedZnodes* changed)
+        : source_(source), target_(target), task_(task), changed_(changed) {}
 
     Result<Tally> run(const std::string& top) {
         Progress progress(task_ == Task::Compare ? "compare" : "import", 0);
@@ -144,15 +146,16 @@ private:
     }
 
     void descend(const std::string& path, const Znode& theirs, const Znode& ours) {
-        for (const std::string& name : theirs.children)
+        if (changed_ && !changed_->contains(path)) return;
+        for (const std::string& name : changed_ ? changed_->at(path) : theirs.children)
             if (path != "/" || name != "zookeeper") waiting_.push_back(child_of(path, name));
         for (const std::string& name : ours.children)
             if (!theirs.children.contains(name)) surplus_.push_back(child_of(path, name));
     }
 
     Result<> visit(const Paths& paths) {
-        const auto theirs = TRY(read_znodes(source_, paths)),
-                   ours = TRY(read_znodes(target_, paths));
+        const auto theirs = TRY(read_znodes(source_, paths, !changed_)),
+                   ours = TRY(read_znodes(target_, paths, !changed_));
         ZooKeeperPort::Requests copies;
         std::vector<size_t> places;
         for (size_t i = 0; i < paths.size(); ++i) {
@@ -206,7 +209,7 @@ private:
 
     Result<> remove_subtree(const std::string& path) {
         Paths children;
-        for (const auto found = TRY(read_znodes(target_, {path}));
+        for (const auto found = TRY(read_znodes(target_, {path}, true));
              const std::string& name : found[0].children)
             children.push_back(child_of(path, name));
         TRY(remove(std::move(children), true));
@@ -215,6 +218,7 @@ private:
 
     ZooKeeperPort &source_, &target_;
     const Task task_;
+    const ChangedZnodes* const changed_;
     const int64_t origin_ = int64_t{crc32c(source_.name())} + 1;
     Paths waiting_, surplus_;
     Tally tally_;
@@ -226,9 +230,9 @@ void Tally::note(std::string_view path, std::string reason) {
     if (++problems <= kListedProblemsMost) listed.emplace_back(shown(path), std::move(reason));
 }
 
-Result<Tally> walk(ZooKeeperPort& source, ZooKeeperPort& target, const std::string& path,
-                   Task task) {
-    return Walk(source, target, task).run(path);
+Result<Tally> walk(ZooKeeperPort& source, ZooKeeperPort& target, const std::string& path, Task task,
+                   const ChangedZnodes* changed) {
+    return Walk(source, target, task, changed).run(path);
 }
 
 }  // namespace asterias::app::from_zookeeper

@@ -16,8 +16,8 @@ struct Tally {
     void note(std::string_view path, std::string reason);
 };
 
-// `path` names the subtree.
-Result<Tally> walk(ZooKeeperPort& source, ZooKeeperPort& target, const std::string& path,
-                   Task task);
+// `path` names the subtree. If `changed` is not null, the walk visits only those znodes.
+Result<Tally> walk(ZooKeeperPort& source, ZooKeeperPort& target, const std::string& path, Task task,
+                   const ChangedZnodes* changed);
 
 }  // namespace asterias::app::from_zookeeper
