@@ -59,6 +59,12 @@ MARKS = {
         Mark(r"locks .*/s, (\w+ clients?)", r"locks, \1 : etcd", 4),
     ],
     "dns": [Mark("DNS .* addresses", "DNS queries : dnsmasq", 0.7)],
+    "zookeeper": [
+        Mark("znodes created", "pipelined creates : ZooKeeper", 2),
+        Mark("setData", "setData : ZooKeeper", 2),
+        Mark("getData", "getData : ZooKeeper", 1),
+        cost("MiB", "memory with a million znodes : ZooKeeper", 0.33),
+    ],
     "queues": [
         Mark(r"confirmed .* (\d+ unconfirmed)", r"publishing, \1 : RabbitMQ", 2),
         Mark("messages .*/s, (.*)", r"\1 : RabbitMQ", 1),

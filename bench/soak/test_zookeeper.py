@@ -20,6 +20,9 @@ from conda import installed_prefix
 from processes import cpu_seconds, pss_mib
 
 pytestmark = pytest.mark.cluster(zookeeper=True)
+# The engine flushes about once in this many turns. In a shorter fifth of a run, the cost would
+# depend on whether it has a flush, and the first one never would.
+FIFTH_TURNS_LEAST = 80_000
 
 
 def ensemble(cluster: Cluster) -> str:
@@ -164,7 +167,7 @@ def test_ageing(cluster: Cluster, waiting: int, seconds: int = 300) -> None:
         client.create("/lock")
         for _ in range(5):
             before, end, turns = cpu_seconds(pids), time.monotonic() + seconds / 5, 0
-            while time.monotonic() < end:
+            while time.monotonic() < end or turns < FIFTH_TURNS_LEAST:
                 joins = [("create", f"/lock/{uuid.uuid4()}", b"", OPEN, 3) for _ in range(20)]
                 held += [path for path, in client.pipeline(joins)]
                 client.pipeline([("delete", path, -1) for path in held[:-waiting]])

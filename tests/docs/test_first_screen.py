@@ -21,6 +21,7 @@ EFFECTS = {
     ),
     "Kafka": ("kcat -b 127.0.0.1:9093 -C -t greetings -e", "hello"),
     "etcd": ("etcdctl --endpoints 127.0.0.1:2380 get hello", "world"),
+    "ZooKeeper": ("asterias zookeeper show /hello", "world"),
     "Mosquitto": ("mosquitto_sub -h 127.0.0.1 -p 1884 -t hello -C 1 -W 5", "world"),
     "S3": ("curl -s 127.0.0.1:9001", "<Name>hello</Name>"),
     "PostgreSQL": ("cat printed", "shop has 42"),
