@@ -5,6 +5,7 @@
 #include "app/admin/command.h"
 #include "base/text.h"
 #include "client/console/text.h"
+#include "client/console/version.h"
 #include "edge/shared/users/sight.h"
 #include "edge/zookeeper/rights.h"
 #include "service/zookeeper/survey.h"
@@ -87,6 +88,10 @@ void print_znode(const json::Value& reply, const Arguments&) {
     print_page(rows, view.next);
 }
 
+int exit_code_of_znode(const json::Value& reply) {
+    return admin::from_json<zk::NodeView>(reply).is_readable ? kDone : kRefused;
+}
+
 void print_sessions(const json::Value& reply, const Arguments&) {
     const auto view = admin::from_json<zk::SessionsView>(reply);
     if (view.sessions.empty()) return void(std::puts("This user sees no session."));
@@ -118,7 +123,8 @@ AdminCommand zookeeper_command() {
                                  .position = "PATH"},
                                 {.name = "after", .help = "Begin after the child with this name"}},
                  .handler = answer_show,
-                 .print = print_znode},
+                 .print = print_znode,
+                 .exit_code = exit_code_of_znode},
                 {.name = "sessions",
                  .help = "List the sessions with their ephemeral znodes",
                  .footer = "Example: asterias zookeeper sessions",

@@ -153,8 +153,10 @@ void Connection::send(int32_t xid, const zk::Answer& answer) {
 
 void Connection::tick() {
     const Instant now = parts_.gateway.now();
-    if (give_way() && now - began_ > kLoginTime)
+    if (give_way() && now - began_ > kLoginTime) {
+        if (session_) session_->report_missing_login();
         return fail("it has not logged in within 30 s (zookeeper-login-timeout)");
+    }
     if (session_ && now - last_progress_ > session_->timeout())
         return fail("it has made no progress within the timeout of its session");
     if (session_ && !parts_.obstacle().empty()) return fail(parts_.obstacle());
@@ -168,7 +170,8 @@ edge::Sighting Connection::sighting() const {
 }
 
 void Connection::review_user() {
-    if (session_ && !session_->review_user()) fail("the login of its user has ended");
+    if (session_ && !session_->review_user())
+        fail("the users have changed, and it must log in again");
 }
 
 // Some clients send CloseSession, and close their socket without waiting for the response.

@@ -56,7 +56,7 @@ void Login::gather_identities() {
 }
 
 bool Login::review() {
-    if (!rights_) return true;
+    if (!rights_) return !has_failed() && !parts_.logins.without_password(peer_);
     auto user = parts_.logins.renewed(rights_->user());
     if (!user) return false;
     rights_.emplace(std::move(*user));
@@ -92,21 +92,28 @@ void Login::take_digest(const std::string& credentials) {
     std::string_view rest = credentials;
     const std::string name(http::cut(rest, ":")), password(rest);
     const std::string hash = json::to_base64(from_hex(lua::sha1_hex(credentials)).value());
-    if (!add({"digest", name + ":" + hash, true}))
-        return conclude(zk::Answer{zk::Code::AuthFailed});
+    const zk::Identity digest{"digest", name + ":" + hash, true};
+    if (!add(digest)) return conclude(zk::Answer{zk::Code::AuthFailed});
     if (!parts_.logins.has_users() || has_own_user() ||
         (rights_ && !parts_.gateway.options.guard->knows(name)))
         return conclude(zk::Answer());
-    const auto on_verdict = [this, self = anchor_.weak(), name,
+    const auto on_verdict = [this, self = anchor_.weak(), digest, name,
                              password](edge::Guard::Verdict verdict) {
         if (!self.get()) return;
         if (verdict == edge::Guard::Verdict::Busy)
             return conclude(std::unexpected(edge::kBusyPasswords));
         auto user = parts_.logins.conclude(verdict, peer_, name, password, parts_.wrong_passwords);
         if (!user) return conclude(zk::Answer(), edge::wait_after_wrong_password(++failures_));
+        if (!user->is_guest) prefer_user_in_acls(digest, user->name);
         conclude(become(std::move(*user)) ? Outcome() : kNoSeat);
     };
     give_up_ = parts_.logins.check(peer_, name, password, on_verdict);
+}
+
+// An entry of the scheme `auth` must outlast the password, and not store a weak hash of it.
+void Login::prefer_user_in_acls(const zk::Identity& digest, const std::string& user) {
+    if (add({"sasl", user, true}))
+        std::ranges::replace(proved_, digest, zk::Identity{digest.scheme, digest.id});
 }
 
 // DIGEST-MD5 needs the secret itself, which the cluster stores only for access keys.

@@ -18,7 +18,8 @@ public:
     // Null if the cluster requires a login, and the client has given none.
     const PathRights* rights() const { return rights_ ? &*rights_ : nullptr; }
     const zk::Identities& identities() const { return identities_; }
-    // Returns false if the login has ended.
+    bool has_failed() const { return !rights_ && failures_ > 0; }
+    // Returns false if the login has ended, or if one that has failed may succeed now.
     bool review();
     // Returns the body of the response to WhoAmI.
     Bytes describe() const;
@@ -31,6 +32,7 @@ public:
 
 private:
     void take_digest(const std::string& credentials);
+    void prefer_user_in_acls(const zk::Identity& digest, const std::string& user);
     void take_sasl(std::string_view token);
     bool has_own_user() const { return rights_ && rights_->user().name != users::kDefault; }
     bool add(const zk::Identity& identity);

@@ -17,6 +17,14 @@ size_t bytes_of(const zk::Event& event) {
     return sizeof event + event.path.size() + event.acl.size();
 }
 
+// ClickHouse reads these without its chroot, and gives up after any error but NoNode.
+bool is_probe_for_keeper(const zk::Request& request) {
+    const std::string_view path = request.path.view();
+    return request.op == zk::Op::GetData &&
+           (path == "/keeper/api_version" || path == "/keeper/feature_flags" ||
+            path == "/keeper/availability_zone");
+}
+
 }  // namespace
 
 Session::Session(DoorParts& parts, Connection& connection, const zk::Handshake& handshake,
@@ -58,6 +66,13 @@ void Session::end() {
 void Session::end_after_queue() {
     has_input_ended_ = true;
     resume();
+}
+
+void Session::report_missing_login() {
+    if (std::exchange(is_login_reported_, true)) return;
+    parts_.backend.run(
+        zk::command_of(zk::Call::Attach, zk::Attach{.session = id_, .refused = attachment_}),
+        [](const kv::Reply&) {});
 }
 
 void Session::resume() {
@@ -154,6 +169,7 @@ void Session::submit() {
 
 void Session::answer_here(const zk::Request& request) {
     using enum zk::Op;
+    if (request.op != Auth && request.op != Sasl && login_.has_failed()) report_missing_login();
     if (request.op == Ping) return respond({zk::Code::Ok, zxid_});
     if (request.op == WhoAmI) return respond({zk::Code::Ok, zxid_, login_.describe()});
     if (request.op == Reconfig) return respond({zk::Code::ReconfigDisabled, zxid_});
@@ -163,10 +179,10 @@ void Session::answer_here(const zk::Request& request) {
         if (!outcome) return connection_.fail(outcome.error());
         is_logging_in_ = false;
         respond(*outcome);
-        if (outcome->code != zk::Code::Ok)
-            return connection_.fail(
-                "its login has failed. Use the scheme digest, or DIGEST-MD5 with an access key");
-        resume();
+        if (outcome->code == zk::Code::Ok) return resume();
+        if (login_.has_failed()) report_missing_login();
+        connection_.fail(
+            "its login has failed. Use the scheme digest, or DIGEST-MD5 with an access key");
     });
 }
 
@@ -177,12 +193,18 @@ void Session::refuse(const zk::Request& request) {
     }
     const PathRights* rights = login_.rights();
     // Clients ignore an error of this request, and would wait for their watches for ever.
-    if (request.op == zk::Op::SetWatches || request.op == zk::Op::SetWatches2)
+    if (request.op == zk::Op::SetWatches || request.op == zk::Op::SetWatches2) {
+        report_missing_login();
         return connection_.fail("it has watches, but has not logged in");
+    }
+    if (rights && is_probe_for_keeper(request)) return respond({zk::Code::NoNode, zxid_});
     if (const zk::Request* denied = rights ? rights->denied_in(request) : nullptr) {
         const std::string path(denied->path.view().substr(0, zk::kPathBytesMax));
         parts_.logins.record_refusal(connection_.peer(),
                                      {"key", "toplevel", path, rights->user().name, ""});
+        if (request.op == zk::Op::Multi)
+            return respond(
+                {zk::Code::Ok, zxid_, failure_of_multi(request, *denied, zk::Code::NoAuth)});
     }
     respond({zk::Code::NoAuth, zxid_});
 }
@@ -210,6 +232,8 @@ void Session::deliver(zk::Served served) {
         const zk::Request& request = queue_.front().request;
         answer.code = watches_.apply(request, answer);
         watches_.settle(request);
+        if (answer.lacks_space && login_.rights() && login_.rights()->user().is_over_quota())
+            parts_.gateway.recorder.count_limit("application-bytes-max");
         if (request.op == zk::Op::SetWatches || request.op == zk::Op::SetWatches2) {
             const Bytes missed = std::exchange(answer.body, {});
             for (size_t i = 0; i < std::min(missed.size(), request.parts.size()); ++i)

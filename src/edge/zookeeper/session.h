@@ -33,6 +33,8 @@ public:
     // These close the connection after the requests at the leader, or after all queued ones.
     void end();
     void end_after_queue();
+    // Ends the session if it has ephemeral znodes.
+    void report_missing_login();
 
     const Login& login() const { return login_; }
     bool review_user() { return login_.review(); }
@@ -85,6 +87,7 @@ private:
     std::deque<zk::Event> events_;  // they wait for those answers
     size_t queued_bytes_ = 0, event_bytes_ = 0, answer_bytes_ = 0;
     bool is_renewing_ = false, is_logging_in_ = false, is_ending_ = false, has_input_ended_ = false;
+    bool is_login_reported_ = false;
     edge::Timer rest_;
     edge::Anchor<Sender> anchor_{*this};
 };

@@ -41,7 +41,9 @@ struct Attach {
     uint64_t node = 0;
     std::string address{};
     int64_t uptime_ms = 0;  // of that node
-    WIRE_FIELDS(session, password, timeout_ms, last_zxid, node, address, uptime_ms)
+    // If not 0, the call attaches nothing. It says that this attachment has failed to log in.
+    int64_t refused = 0;
+    WIRE_FIELDS(session, password, timeout_ms, last_zxid, node, address, uptime_ms, refused)
 };
 struct Attached {
     int64_t session = 0;            // or 0 if it has expired
@@ -66,8 +68,12 @@ struct Answer {
     Code code = Code::Ok;
     int64_t zxid = 0;
     Bytes body{};  // for SetWatches, one byte for each watch: the EventType that it has missed
-    WIRE_FIELDS(code, zxid, body)
+    bool lacks_space = false;  // the request, or an operation of its multi, has got NoSpace
+    WIRE_FIELDS(code, zxid, body, lacks_space)
 };
+// A multi that fails has no error in its header, but this body. `failed` is one of its parts.
+Bytes failure_of_multi(const Request& multi, const Request& failed, Code code);
+
 struct Served {
     bool is_attached = true;
     std::vector<Answer> answers{};

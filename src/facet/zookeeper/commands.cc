@@ -38,7 +38,17 @@ bool is_lost(Tree& tree, int64_t zxid) {
     return zxid > tree.head.zxid || (std::ranges::lower_bound(ends, zxid) - ends.begin()) % 2 == 1;
 }
 
+// Each handshake renews the lease, so a client without a login could keep its locks for ever.
+Attached note_refused_login(Tree& tree, const Attach& wish) {
+    const auto known = tree.live_session(wish.session);
+    if (known && known->attachment == wish.refused &&
+        !tree.with_prefix(kv::key_of(Table::Ephemeral, wish.session), 1).empty())
+        tree.revoke_session(wish.session);
+    return {};
+}
+
 Attached attach_session(Tree& tree, const Attach& wish) {
+    if (wish.refused != 0) return note_refused_login(tree, wish);
     skip_lost_zxids(tree, wish.uptime_ms);
     if (wish.session == 0) {
         ++tree.head.sessions;
@@ -121,6 +131,12 @@ SubtreeStep measure_subtree(Tree& tree, const Subtree& subtree) {
     return step;
 }
 
+// Only the end of its session tells a client that it has lost a lock.
+void erase_with_session(Tree& tree, std::string_view path) {
+    if (const int64_t owner = tree.edit(path).owner) tree.revoke_session(owner);
+    tree.erase(path);
+}
+
 // In descending order of the keys, each znode comes after all of its children.
 SubtreeStep erase_subtree(Tree& tree, const Subtree& subtree) {
     SubtreeStep step;
@@ -130,12 +146,12 @@ SubtreeStep erase_subtree(Tree& tree, const Subtree& subtree) {
         const Bytes end = kv::after_prefix(Bytes::copy(prefix));
         for (const kv::Pair& pair :
              tree.range(prefix, end.view(), kSubtreeStepNodes, kv::Direction::Down)) {
-            tree.erase(path_in(pair.key));
+            erase_with_session(tree, path_in(pair.key));
             step.has_more = ++step.nodes == kSubtreeStepNodes || tree.work() > kStepBytes;
             if (step.has_more) return step;
         }
     }
-    tree.erase(subtree.path);
+    erase_with_session(tree, subtree.path);
     ++step.nodes;
     return step;
 }

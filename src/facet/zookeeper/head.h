@@ -1,6 +1,6 @@
 // facet/zookeeper/head.h: the counters of the tree. The zxid jumps ahead when the tree is created,
-// restored or recovered, and after a node has started, so that it passes every zxid that a client may have seen.
-// Threading: values.
+// restored or recovered, and after a node has started, so that it passes every zxid that a
+// client may have seen. Threading: values.
 #pragma once
 
 #include "core/store/items.h"

@@ -32,14 +32,32 @@ std::string sequence_text(uint32_t number) {
 
 }  // namespace
 
+Bytes failure_of_multi(const Request& multi, const Request& failed, Code code) {
+    Writer out;
+    for (const Request& part : multi.parts) {
+        const Code own = &part < &failed    ? Code::Ok
+                         : &part == &failed ? code
+                                            : Code::RuntimeInconsistency;
+        out.part(Op::Error, own).i32(own);
+    }
+    return out.end_of_parts().take();
+}
+
+Operations::Coded<> Operations::grow() {
+    lacks_space_ = !client_.may_grow;
+    return require(client_.may_grow, Code::NoSpace);
+}
+
 Answer Operations::serve(const Request& request) {
     constexpr size_t kUsualBytes = 256;
     out_ = Writer(kUsualBytes);
+    lacks_space_ = false;
     tree_.begin();
     const Coded<> done = run(request);
-    if (done && (is_write(request.op) || fits())) return {Code::Ok, tree_.head.zxid, out_.take()};
+    if (done && (is_write(request.op) || fits()))
+        return {Code::Ok, tree_.head.zxid, out_.take(), lacks_space_};
     tree_.roll_back();
-    return {done ? Code::MarshallingError : done.error(), tree_.head.zxid};
+    return {done ? Code::MarshallingError : done.error(), tree_.head.zxid, {}, lacks_space_};
 }
 
 Operations::Coded<> Operations::run(const Request& request) {
@@ -120,7 +138,7 @@ Operations::Coded<> Operations::create(const Request& request) {
     TRY(require(is_valid_path(path), Code::BadArguments));
     TRY(require(!tree_.find(path), Code::NodeExists));
     TRY(require(parent->owner == 0, Code::NoChildrenForEphemerals));
-    TRY(require(client_.may_grow, Code::NoSpace));
+    TRY(grow());
     Node& node = tree_.insert(
         path, {.owner = mode == Ephemeral || mode == EphemeralSequential ? client_.session : 0,
                .ttl_ms = has_ttl ? ttl_ms : 0,
@@ -156,7 +174,7 @@ Operations::Coded<> Operations::update(const Request& request) {
     if (request.op == Op::Check) return {};
     const bool grows =
         acl->size() > found->acl.size() || (request.data && request.data->size() > found->size);
-    TRY(require(client_.may_grow || !grows, Code::NoSpace));
+    if (grows) TRY(grow());
     Node& node = tree_.edit(path);
     const int64_t zxid = tree_.stamp();
     node.origin = 0;
@@ -174,7 +192,6 @@ Operations::Coded<> Operations::update(const Request& request) {
     return {};
 }
 
-// A multi that fails has no error in its header, but one for each of its operations.
 Operations::Coded<> Operations::write_together(const Request& request) {
     for (const Request& part : request.parts) {
         out_.part(is_create(part.op) && part.op != Op::Create ? Op::Create2 : part.op);
@@ -182,14 +199,9 @@ Operations::Coded<> Operations::write_together(const Request& request) {
         if (done && fits()) continue;
         tree_.roll_back();
         out_.truncate(0);
-        const Code own = done ? Code::MarshallingError : done.error();
-        for (const Request& other : request.parts) {
-            const Code code = &other < &part    ? Code::Ok
-                              : &other == &part ? own
-                                                : Code::RuntimeInconsistency;
-            out_.part(Op::Error, code).i32(code);
-        }
-        break;
+        const Code code = done ? Code::MarshallingError : done.error();
+        out_.raw(failure_of_multi(request, part, code).view());
+        return {};
     }
     out_.end_of_parts();
     return {};
@@ -212,7 +224,7 @@ Operations::Coded<> Operations::import(const Request& request) {
     if (adopts) {
         TRY(found ? open(path, kAdmin) : open(parent_of(path), kCreate));
         TRY(require(before.owner == 0, Code::NoChildrenForEphemerals));
-        TRY(require(client_.may_grow, Code::NoSpace));
+        TRY(grow());
         const auto acl = stored_acl(request.acl, {});
         if (!acl) return std::unexpected(Code::InvalidAcl);
         tree_.head.zxid = std::max(tree_.head.zxid, newest);

@@ -18,6 +18,7 @@ private:
 
     Coded<> run(const Request& request);
     Coded<const Node*> open(std::string_view path, int32_t permissions);
+    Coded<> grow();
     Coded<> create(const Request& request);
     Coded<> remove(const Request& request);
     Coded<> update(const Request& request);
@@ -32,6 +33,7 @@ private:
     Tree& tree_;
     const Part& client_;
     Writer out_;
+    bool lacks_space_ = false;
 };
 
 }  // namespace asterias::zookeeper

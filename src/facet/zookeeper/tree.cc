@@ -292,6 +292,14 @@ std::optional<Session> Tree::live_session(int64_t id) {
     return session;
 }
 
+void Tree::revoke_session(int64_t id) {
+    auto session = live_session(id);
+    if (!session) return;
+    session->attachment = 0;
+    put_as(kv::key_of(Table::Session, id), *session);
+    announce(EventType::None, lease_of(id), {});
+}
+
 void Tree::end_session(int64_t id) {
     const std::string key = kv::key_of(Table::Session, id),
                       prefix = kv::key_of(Table::Ephemeral, id);

@@ -55,7 +55,7 @@ struct SavedZnodes {
 };
 
 struct Session {
-    int64_t attachment = 0;  // or 0 while its last ephemeral znodes are deleted
+    int64_t attachment = 0;  // or 0 if it has ended, and may still have ephemeral znodes
     Bytes password{};
     int32_t timeout_ms = 0;
     uint64_t node = 0;
@@ -110,6 +110,8 @@ public:
     // Returns nothing if the session has ended.
     std::optional<Session> live_session(int64_t id);
     void end_session(int64_t id);
+    // No client can use the session any more, but its ephemeral znodes last until its lease ends.
+    void revoke_session(int64_t id);
 
     Head head;
 

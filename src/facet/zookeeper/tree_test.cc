@@ -87,6 +87,19 @@ TEST_F(TreeTest, ASessionEndsIfItsHistoryIsLost) {
     EXPECT_TRUE(changes(own.logged).is_lost);
 }
 
+TEST_F(TreeTest, ARefusedLoginFreesALockOnlyWhenItsLeaseEnds) {
+    ask(Op::Create, "/lock", CreateMode::Ephemeral);
+    const Attached earlier = std::exchange(own, attach(own.session));
+    for (const int64_t refused : {earlier.attachment, own.attachment}) {
+        EXPECT_TRUE(serve({}).is_attached);
+        call<Attached>(Call::Attach, Attach{.session = own.session, .refused = refused});
+    }
+    EXPECT_EQ(attach(own.session).session, 0);
+    EXPECT_EQ(measure("/lock").nodes, 1U);
+    EXPECT_TRUE(lapse(lease_of(own.session)));
+    EXPECT_EQ(measure("/lock").nodes, 0U);
+}
+
 TEST_F(TreeTest, ALargeSessionEndsInStepsAndOldEventsAreForgotten) {
     ask(Op::Create, "/e");
     for (size_t i = 0; i <= kDeletedTogetherMax; ++i)
@@ -127,6 +140,8 @@ TEST_F(TreeTest, RandomBatchesLeaveNoRecordBehind) {
         const uint64_t nodes = measure("/top").nodes;
         ASSERT_EQ(call<SubtreeStep>(Call::Erase, Subtree{"/top"}).nodes, nodes);
         ASSERT_EQ(records(), before);
+        lapse(lease_of(own.session));
+        own = attach();
     }
 }
 

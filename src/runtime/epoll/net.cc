@@ -133,11 +133,22 @@ private:
     void hand_over(Socket& socket) {
         const bool plain = how_.plain && !socket.encrypted();
         const bool may_be_refused = plain && !how_.plain_refusal.empty();
-        if (may_be_refused && how_.tls->closed()) return socket.refuse(how_.plain_refusal);
+        if (may_be_refused && how_.tls->closed()) return refuse_plain(socket);
         if (plain && how_.of_clients) net_.add_plain_client(socket, may_be_refused);
         if (how_.of_clients) socket.mark_as_client(address_, how_.kind);
         ++net_.shard().counts().accepts;
         plain ? how_.plain(socket.admit(count_)) : service_->accept(socket.admit(count_));
+    }
+
+    // Clients of binary protocols do not show the refusal. A balancer's probe comes here too.
+    void refuse_plain(Socket& socket) {
+        constexpr Duration kNotePause = seconds(600);
+        if (const Instant now = net_.shard().now(); now >= next_plain_note_) {
+            next_plain_note_ = now + kNotePause;
+            net_.shard().log().info("a connection to " + address_.describe() +
+                                    " was closed because it did not begin TLS (client-tls)");
+        }
+        socket.refuse(how_.plain_refusal);
     }
 
     bool full() const {
@@ -177,6 +188,7 @@ private:
     std::shared_ptr<TlsContext> bare_context_;
     port::TimerId timer_;
     LogGate gate_;
+    Instant next_plain_note_{};
 };
 
 class ListenHandle final : public port::Listener {

@@ -14,6 +14,7 @@
 #include "core/catalogue/units.h"
 #include "core/users/owners/claims.h"
 #include "core/users/rules.h"
+#include "edge/application/small_data.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/envelope.h"
 #include "facet/file/records.h"
@@ -108,7 +109,7 @@ private:
     std::set<std::string> incomplete_;    // files that stay, because the backup lacks their chunks
     std::optional<sql::Rewind> rewind_;
     Sentences left_out_, notes_;
-    uint64_t files_ = 0, messages_ = 0, records_ = 0;
+    uint64_t files_ = 0, messages_ = 0, records_ = 0, znodes_ = 0;
 };
 
 Result<> ApplicationRestore::find_in_cluster() {
@@ -359,6 +360,7 @@ Result<int> ApplicationRestore::write(const SavedKeys& keys) {
     }
     TRY(read_small_data(job_for(name_), claims_, [this](const Bytes& part) -> Result<> {
         TRY(ask("POST", "&op=load", part.str()));
+        znodes_ += members::decode<edge_application::SmallData>(part).value().znodes.all.size();
         return {};
     }));
     if (rewind_) {
@@ -394,6 +396,7 @@ void ApplicationRestore::print(uint64_t keys) {
                        .add("messages", messages_)
                        .add("records", records_)
                        .add("files", files_)
+                       .add("znodes", znodes_)
                        .add("sql", rewind_.has_value())
                        .add("left_out", json::Array::of(left_out_))
                        .add("notes", json::Array::of(notes_)));
@@ -402,10 +405,11 @@ void ApplicationRestore::print(uint64_t keys) {
     const std::string what = fmt::format("the application {} from {}{}", as_, source_.title(),
                                          rewind_ ? " with its PostgreSQL server" : "");
     const std::string text =
-        options_.dry_run ? "Would restore " + what + ". Nothing was changed."
-                         : fmt::format("Restored {}: {}, {}, {} and {}.", what,
-                                       count_text(keys, "key"), count_text(messages_, "message"),
-                                       count_text(records_, "record"), count_text(files_, "file"));
+        options_.dry_run
+            ? "Would restore " + what + ". Nothing was changed."
+            : fmt::format("Restored {}: {}, {}, {}, {} and {}.", what, count_text(keys, "key"),
+                          count_text(messages_, "message"), count_text(records_, "record"),
+                          count_text(znodes_, "znode"), count_text(files_, "file"));
     std::puts(text.c_str());
 }
 

@@ -26,19 +26,26 @@ struct Source {
 
 Result<Source> source_of(std::string_view text, AccessOptions options) {
     const size_t slash = std::min(text.find('/', text.find("://") + 3), text.size());
-    const std::string top(slash < text.size() ? text.substr(slash) : "/");
+    std::string top =
+        http::percent_decoded_leniently(slash < text.size() ? text.substr(slash) : "/");
+    if (top.size() > 1 && top.ends_with('/')) top.pop_back();
     const http::Url url = http::Url::split(text.substr(0, slash), http::Url::Syntax::AnyPassword)
                               .value_or(http::Url{});
-    options.tls = url.scheme == "zookeepers";
+    options.tls = lower_case(url.scheme) == "zookeepers";
     if (url.login) options.user = *url.login;
-    auto address = port::Address::parse(url.authority, 2181);
-    if (!address || text.substr(0, slash).contains(',') || options.user.contains(':') ||
-        !zookeeper::is_valid_path(top) || zookeeper::is_within(top, "/zookeeper"))
-        return fail(
-            Errc::InvalidArgument,
-            "the URL of ZooKeeper is not zookeeper://[USER@]HOST[:PORT][/PATH] with one host; its "
-            "password belongs in ASTERIAS_SOURCE_PASSWORD or --source-password-file");
+    // Any server of an ensemble has the whole tree.
+    auto address = port::Address::parse(url.authority.substr(0, url.authority.find(',')), 2181);
+    if (!address || options.user.contains(':'))
+        return fail(Errc::InvalidArgument,
+                    "the URL of ZooKeeper is not zookeeper://[USER@]HOST[:PORT][/PATH]; its "
+                    "password belongs in ASTERIAS_SOURCE_PASSWORD or --source-password-file");
+    if (!zookeeper::is_valid_path(top) || zookeeper::is_within(top, "/zookeeper"))
+        return fail(Errc::InvalidArgument,
+                    shown(top) + " is not the path of a znode outside /zookeeper");
     Access access = TRY(access_of(options, {"--source-", "ASTERIAS_SOURCE_PASSWORD"}));
+    if (url.login && access.password.empty())
+        return fail(Errc::InvalidArgument,
+                    "the user in the URL needs ASTERIAS_SOURCE_PASSWORD or --source-password-file");
     return Source{{std::move(*address), std::move(access)}, top};
 }
 
@@ -71,7 +78,10 @@ public:
             return fail(Errc::InvalidArgument, source_.name() + " has no znode " + shown(top_));
         if (task != Task::Compare)
             caller_.tell(
-                "ZooKeeper does not show which znodes are containers or have a time to live, so their copies will not expire");
+                "ZooKeeper does not show which znodes are containers or have a time to live, "
+                "so their copies will not expire");
+        if (task != Task::Compare) TRY(copy_missing_ancestors());
+        if (tally_.problems > 0) return {};
         if (follows) TRY(follow(task));
         TRY(pass(task));
         // A pass that has changed nothing is a comparison already.
@@ -79,6 +89,11 @@ public:
         if (zookeeper::Reader(TRY(source_.ask(Op::GetChildren, "/zookeeper/quota")).body).count() >
             0)
             caller_.tell("left out: the quotas of ZooKeeper. Give an application a quota instead");
+        if (top_ == "/" &&
+            !TRY(target_.ask(Op::GetAcl, "/")).body.view().starts_with(zookeeper::kOpenAcl))
+            caller_.tell(
+                "the znode / has an ACL, so an administrator may have to create the top "
+                "znode of each new application");
         return tally_.problems == 0 ? count_again() : Result<>();
     }
 
@@ -119,6 +134,20 @@ private:
         tally_ = TRY(walk(source_, target_, top_, task, changed));
         written_ += tally_.written;
         removed_ += tally_.removed;
+        return {};
+    }
+
+    Result<> copy_missing_ancestors() {
+        using zookeeper::parent_of;
+        ChangedZnodes chain;
+        std::string_view path = top_;
+        for (; parent_of(path) != "/"; path = parent_of(path)) {
+            if (TRY(target_.ask(Op::Exists, parent_of(path))).code != Code::NoNode) break;
+            chain[std::string(parent_of(path))].emplace(zookeeper::name_of(path));
+        }
+        if (!chain.empty())
+            tally_ = TRY(walk(source_, target_, std::string(path), Task::Copy, &chain));
+        written_ += tally_.written;
         return {};
     }
 
@@ -174,7 +203,9 @@ private:
 namespace asterias::app {
 
 bool is_zookeeper_url(std::string_view text) {
-    return text.starts_with("zookeeper://") || text.starts_with("zookeepers://");
+    const std::string url = lower_case(text);
+    return url.starts_with("zookeeper://") || url.starts_with("zookeepers://") ||
+           url.starts_with("zk://");
 }
 
 int run_import_from_zookeeper(const TransferOptions& options, const AccessOptions& source,

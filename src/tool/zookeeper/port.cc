@@ -40,7 +40,7 @@ Result<Bytes> ZooKeeperPort::read_response() {
     using namespace zookeeper;
     constexpr size_t kBytesBeforePath = 20;
     for (;;) {
-        const Bytes packet = TRY(read_packet());
+        Bytes packet = TRY(read_packet());
         Reader in(packet);
         if (in.i32() != kEventXid) return packet;
         in.raw(kBytesBeforePath);

@@ -29,8 +29,8 @@ public:
     // them again in a new session. Errors: Unavailable, Conflict (the login is refused), Corrupt.
     Result<std::vector<Response>> ask(const Requests& requests);
     Result<Response> ask(zookeeper::Op op, std::string_view path);
-    // Returns the changes within `top` since the last call, except those of ACLs. It returns nothing
-    // if they are unknown: at the first call, after a lost connection, and before ZooKeeper 3.6.
+    // Returns the changes within `top` since the last call, except those of ACLs. They are unknown
+    // at the first call, after a lost connection, and before ZooKeeper 3.6.
     Result<std::optional<ChangedZnodes>> take_changes(std::string_view top);
     void close();
     std::string name() const { return address_.describe(); }

@@ -176,8 +176,12 @@ private:
         for (size_t n = 0; n < places.size(); ++n) {
             const size_t i = places[n];
             const Code code = responses[n].code;
-            code == Code::Ok ? void(++tally_.written) : tally_.note(paths[i], reason_of(code));
-            if (code == Code::Ok || paths[i] == "/") descend(paths[i], theirs[i], ours[i]);
+            const bool goes_on = code == Code::Ok || paths[i] == "/";
+            const char* rest =
+                goes_on || theirs[i].stat.children == 0 ? "" : ". Its subtree is left out";
+            code == Code::Ok ? void(++tally_.written)
+                             : tally_.note(paths[i], reason_of(code) + rest);
+            if (goes_on) descend(paths[i], theirs[i], ours[i]);
         }
         return remove(std::exchange(surplus_, {}), true);
     }

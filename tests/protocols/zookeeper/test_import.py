@@ -99,9 +99,18 @@ def test_it_follows_and_spares_what_clients_have_written(node, session, address,
     assert "0 differences" in asterias(node, "import", url, "--replace")
     ours.ask("set_acl", "/app", [(1, "world", "anyone")], 0)
     assert ours.ask("discard", "/app/last", 0, True) == NO_AUTH
-    for bad in url + "/", url + "/none", url.replace("//", "//ann:1@"):
+    for bad in url + "//", url + "/none", *(url.replace("//", one) for one in ("//a@", "//a:1@")):
         asterias(node, "import", bad, code=USAGE)
     asterias(node, "import", f"zookeeper://{unused_address()}", code=UNREACHABLE)
+
+
+def test_a_deep_subtree_brings_its_ancestors(node, session, address, source):
+    for path in "/a", "/a/b c", "/a/b c/d", "/a/b c/d/e", "/a/other":
+        source.create(path, b"data")
+    url = f"zk://{hosts_of(address, address)}/a"
+    assert told(node, "import", url + "/b%20c/d/")["written"] == 4
+    assert session(node).ask("children", "/a", False) == [[b"b c"]]
+    assert told(node, "import", url)["written"] == 1
 
 
 class Gate(Relay):

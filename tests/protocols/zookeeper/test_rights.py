@@ -5,10 +5,11 @@ import subprocess
 import pytest
 from _cli import REFUSED, USAGE
 from _cluster import Cluster
+from _secure import SecureCluster
 from _tap import PATIENCE, poll
 from _tls import client_context
 from _users import add_user, admit_by_certificate, close, http_as, operate, password_of
-from _zookeeper import CREATED, JAR, JAVA, NO_AUTH, NO_NODE, NO_SPACE, OPEN, hosts_of, kazoo
+from _zookeeper import CREATED, JAR, JAVA, NO_AUTH, NO_NODE, NO_SPACE, OPEN, hosts_of, kazoo, word
 
 pytestmark = pytest.mark.together
 PRIVATE = [(31, "auth", "")]
@@ -49,13 +50,18 @@ def test_a_path_has_the_rights_of_a_key(node, as_user):
     assert ann.create("/teams/ann", b"hidden", PRIVATE) == [b"/teams/ann"]
     assert ann.events == [(CREATED, "/teams"), (CREATED, "/teams/ann")]
     denied = [("get", "/teams/bob", False), ("delete", "/teams/bob", -1)]
-    denied += [("multi_read", denied[:1]), ("multi", denied[1:]), ("children", "/teams", False)]
+    denied += [("multi_read", denied[:1]), ("children", "/teams", False)]
     assert set(ann.pipeline([*denied, ("discard", "/teams/ann", 0, True)])) == {NO_AUTH}
+    (results,) = ann.ask("multi", [("delete", "/teams/ann", -1), denied[1], denied[1]])
+    assert [result[-1] for result in results] == [0, NO_AUTH, -2]
+    assert ann.ask("get", "/keeper/feature_flags", False) == NO_NODE
     assert reader.create("/x") == reader.ask("get", "/teams/ann", False) == NO_AUTH
     assert root.ask("get", "/teams/ann", False)[0] == b"hidden"
     for name in "root", "reader":
         page = http_as(node, name).ask("GET", "/v1/zookeeper?op=show&path=/teams/ann")
         assert (b"hidden" in page.body) == (name == "root")
+    shown = operate(node, "zookeeper", "show", "/teams", user="ann", password=password_of("ann"))
+    assert shown.returncode == REFUSED
     told(node, "user", "remove", "ann")
     assert ann.is_cut_off()
 
@@ -76,27 +82,53 @@ def test_an_application_owns_its_subtrees(node, session, as_user):
     shop.pipeline([("create", "/shop/locks/", b"", OPEN, 3)] * 3000)
     shop.pipeline([("create", "/solr/", bytes(600_000), OPEN, 2)] * 2)
     poll(lambda: shop.create("/shop/n", mode=2) == NO_SPACE, PATIENCE, "the quota")
+    poll(lambda: "application-bytes-max" in operate(node, "why").stdout, PATIENCE, "a finding")
     told(node, "app", "delete", "shop", "--yes")
     assert root.ask("count", "/shop") == root.ask("count", "/solr") == NO_NODE
     assert root.ask("count", "/shop-next") == [0]
 
 
-def test_an_application_is_restored_with_its_znodes(node, tmp_path):
+def test_an_application_is_restored_with_its_znodes(node, session, as_user, tmp_path):
     told(node, "app", "create", "blog")
     login = "root:" + password_of("root")
     with kazoo(hosts_of(node.zookeeper), auth_data=[("digest", login)]) as root:
         root.create("/blog/a/b", bytes(5000), makepath=True)
         root.set("/blog/a", b"saved")
-        root.create("/blog/a/leader", ephemeral=True)
+        (holder := as_user("root")).create("/blog/a/leader", mode=1)
         told(node, "backup", tmp_path)
         root.delete("/blog/a/b")
         root.create("/blog/newer")
         for name in "copy", "blog":
-            told(node, "restore", tmp_path, "--app=blog", "--id=latest", "--yes", "--as", name)
+            words = "--app=blog", "--id=latest", "--yes", "--as", name
+            assert told(node, "restore", tmp_path, *words)["znodes"] == 3
             assert [root.get_children(f"/{name}{path}") for path in ("", "/a")] == [["a"], ["b"]]
             assert root.get(f"/{name}/a/b")[0] == bytes(5000)
             assert root.exists(f"/{name}/a").version == 1
             assert root.create(f"/{name}/a/", sequence=True).endswith("0002")
+    assert holder.is_cut_off() and session(node, after=holder).timeout_ms == 0
+
+
+def test_a_new_password_keeps_the_acls_and_ends_the_old_holder(node, session):
+    old = told(node, "app", "create", "mail")["variables"]["ZOOKEEPER_DIGEST"]
+    holder = session(node, login=old)
+    holder.create("/mail", acl=PRIVATE)
+    holder.create("/mail/lock", mode=1)
+    variables = told(node, "app", "password", "mail")["variables"]
+    new = session(node, login=variables["ZOOKEEPER_DIGEST"])
+    holder = session(node, after=holder, login=old)
+    assert new.ask("get_acl", "/mail")[0] == [[31, b"sasl", b"mail"]]
+    assert holder.create("/mail/more") == NO_AUTH
+    assert holder.is_cut_off() and session(node, after=holder).timeout_ms == 0
+
+
+def test_a_refused_client_can_try_again_after_a_pause(node, session):
+    login = told(node, "app", "create", "wiki")["variables"]["ZOOKEEPER_DIGEST"]
+    told(node, "app", "set", "wiki", "--paused")
+    early = session(node, login=login)
+    assert early.create("/wiki") == NO_AUTH
+    told(node, "app", "set", "wiki", "--no-paused")
+    assert early.is_cut_off() and "zookeeper-login-timeout" not in node.log()
+    assert session(node, after=early, login=login).create("/wiki") == [b"/wiki"]
 
 
 def test_a_certificate_names_the_user_and_an_identity(start_cluster, session, tmp_path):
@@ -111,6 +143,13 @@ def test_a_certificate_names_the_user_and_an_identity(start_cluster, session, tm
     assert shop.ask("get_acl", "/shop")[0] == [[31, b"x509", b"CN=shop"]]
     shop.create("/shop/theirs", acl=[(31, "x509", "CN=stranger")])
     assert shop.ask("get", "/shop/theirs", False) == NO_AUTH
+
+
+def test_the_log_names_a_missing_tls(start_cluster):
+    node = start_cluster(SecureCluster(nodes=1, zookeeper=True)).nodes[0]
+    assert "only TLS" in word(node.zookeeper, "ruok")
+    line = f"{hosts_of(node.zookeeper)} was closed because it did not begin TLS"
+    poll(lambda: line in node.log(), PATIENCE, "the reason")
 
 
 def test_java_logs_in_by_sasl_with_an_access_key(node, as_user, tmp_path):
