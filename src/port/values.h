@@ -72,16 +72,32 @@ public:
     virtual Result<std::vector<KeyValue>> link(const NamedRows& rows) = 0;
 };
 
+// A further disk that has, or may have, values of the engine.
+struct ValueDisk {
+    std::string path;
+    uint64_t total_bytes = 0, available_bytes = 0;
+    uint64_t room = 0;  // for more values, or 0 if its file system is counted elsewhere
+    bool is_draining = false;
+    std::optional<std::string> error;
+    std::vector<std::string> foreign;  // the folders that other engines have there
+};
+
 // Each call that writes may answer NoSpace, and can then be repeated.
 class ValueStore {
 public:
     virtual ~ValueStore() = default;
 
-    // These four do not block.
+    // The calls up to drop_spares() do not block.
     virtual std::shared_ptr<NamedView> view() = 0;
     virtual void with_damaged(const std::function<void(DamagedValues&)>& visit) = 0;
-    // True if files were missing at the opening. A view lists their values as damaged.
+    // True if files are known to be missing. A view lists their values as damaged.
     virtual bool was_incomplete() const = 0;
+    // Rises whenever more files go missing.
+    virtual uint64_t losses() const { return 0; }
+    // Values move to these directories in the background, and leave those of earlier calls and
+    // starts. Releases before level 7 cannot read them there.
+    virtual void use_disks(const std::vector<std::string>&) {}
+    virtual std::vector<ValueDisk> disks() { return {}; }
     virtual Result<void> drop_spares(const Span& span) = 0;
 
     // Returns the row as Plain, Damaged or Gone, and brings the list of damaged values up to date.

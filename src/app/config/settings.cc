@@ -169,7 +169,7 @@ Result<std::string> checked_election_timeout(std::string_view text) {
 #define AT(member) +[](Settings& s) -> auto& { return s.member; }
 const Row kRows[] = {
     {"Node", "data", Kind::Text, 0, 0, "", kStart, "Data directory of the node", AT(data)},
-    {"Node", "disks", Kind::Text, 0, 0, "", kLive, "Directories for the large files of buckets with a code, one on each disk and separated by commas; by default, the data directory. A directory that leaves the list is drained", AT(node.disks), checked_disks},
+    {"Node", "disks", Kind::Text, 0, 0, "", kLive, "Directories for the bytes of topics and files, one on each disk and separated by commas; by default, the data directory. A directory that leaves the list is drained", AT(node.disks), checked_disks},
     {"Node", "host", Kind::Text, 0, 0, "", kStart, "Address on which the node listens, and at which clients and other nodes reach it; 0.0.0.0 means all IPv4 addresses and :: all addresses, and both need advertise; with 127.0.0.1 or 0.0.0.0, the node also listens on ::1", AT(host)},
     {"Node", "resp-port", Kind::Number, 0, 65535, "", kStart, "Port for the Redis protocol", AT(resp_port)},
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and operator commands", AT(http_port)},

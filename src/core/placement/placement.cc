@@ -187,7 +187,7 @@ private:
     std::vector<NodeId> targets(const Group& g, NodeId without) {
         std::vector<std::tuple<ptrdiff_t, double, NodeId>> ranked;
         for (const Node& n : view_.nodes)
-            if (n.active && n.up() && n.room > room_for(g) && !g.holds(n.id))
+            if (n.active && n.up() && g.room_on(n) > room_for(g) && !g.holds(n.id))
                 ranked.emplace_back(in_zone_of(g, n.id, without), copies_.beside(g, n.id), n.id);
         std::ranges::sort(ranked);
         std::vector<NodeId> nodes;
@@ -312,8 +312,10 @@ private:
 // No room at all means full.
 void reserve_room(View& view, const Group& g) {
     const auto node = std::ranges::find(view.nodes, g.learner, &Node::id);
-    if (node != view.nodes.end() && node->room > 0)
-        node->room -= std::min(node->room - 1, room_for(g));
+    if (node == view.nodes.end() || node->room == 0) return;
+    const uint64_t on_disks = g.is_bulk ? std::min(node->bulk_room, room_for(g)) : 0;
+    node->bulk_room -= on_disks;
+    node->room -= std::min(node->room - 1, room_for(g) - on_disks);
 }
 
 // The view as it is once the move has begun. The group gets no other move in this round.
@@ -359,7 +361,7 @@ std::string because(const Group& group, const Move& move) {
 
 std::string lack_of_room(const Node& node, const Group& group) {
     if (node.room == 0) return "the disk of " + name_of(node.id) + " is full or damaged";
-    return name_of(node.id) + " has room for " + std::to_string(node.room >> 20) +
+    return name_of(node.id) + " has room for " + std::to_string(group.room_on(node) >> 20) +
            " MiB, and needs more than " + std::to_string(room_for(group) >> 20) +
            (group.pool ? " MiB" : " MiB, twice the size of the replica");
 }
@@ -439,7 +441,8 @@ std::string obstacle(const View& view, NodeId node) {
     const Group& g = *stuck.front();
     const Node* roomiest = nullptr;
     for (const Node& n : view.nodes)
-        if (n.active && n.up() && !g.holds(n.id) && (!roomiest || n.room > roomiest->room))
+        if (n.active && n.up() && !g.holds(n.id) &&
+            (!roomiest || g.room_on(n) > g.room_on(*roomiest)))
             roomiest = &n;
     return "no node can take the replica of " + g.name + " from " + name_of(node) + ": " +
            (roomiest

@@ -34,6 +34,7 @@ struct Node {
     bool may_lead = true;        // the node's disk and clock are healthy
     uint64_t room = UINT64_MAX;  // free bytes, or 0 if the node is full or damaged
     uint32_t shards = 1;         // a group runs on the shard `id % shards`
+    uint64_t bulk_room = 0;      // free bytes on further disks, which only bulk groups can use
     bool up() const { return presence == Presence::Up; }
 };
 
@@ -69,6 +70,11 @@ struct Group : Report {
     // The groups of a pool are balanced only against each other. In pools other than 0, they are
     // also balanced over the shards of the nodes.
     uint32_t pool = 0;
+    bool is_bulk = false;
+
+    uint64_t room_on(const Node& node) const {
+        return node.room + (is_bulk && node.room > 0 ? node.bulk_room : 0);
+    }
 };
 
 struct View {

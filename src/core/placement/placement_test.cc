@@ -248,6 +248,23 @@ TEST(Placement, AGroupOfAPoolMayFillMostOfADisk) {
     EXPECT_TRUE(next_move(view));
 }
 
+TEST(Placement, OnlyBulkGroupsShareTheRoomOnFurtherDisks) {
+    View view = view_of(4, std::vector<std::vector<uint64_t>>(8, {1, 2, 3}));
+    for (Group& g : view.groups)
+        g.bytes = kGiB;
+    view.nodes[3].room = kGiB;
+    view.nodes[3].bulk_room = 4 * kGiB;
+    const auto copies = [&] {
+        return std::ranges::count(next_moves(view, 4), NodeId(4), &Move::to);
+    };
+    EXPECT_EQ(copies(), 0);
+    for (Group& g : view.groups)
+        g.is_bulk = true;
+    EXPECT_EQ(copies(), 2);
+    view.nodes[3].room = 0;
+    EXPECT_EQ(copies(), 0);
+}
+
 View drawn(Prng& prng) {
     std::vector<uint64_t> nodes(prng.between(7, 12));
     for (size_t i = 0; i < nodes.size(); ++i)

@@ -801,9 +801,10 @@ Result<std::unique_ptr<port::Engine>> try_open(const RocksOptions& options,
     if (options.gate) env.gated = make_gated_env(env.disk.get(), *options.gate);
     rocksdb::Env& top = *(env.gated ? env.gated : env.disk);
     if (options.packs.stream_of) {
-        env.packs = std::make_unique<packs::Files>(
-            *top.GetFileSystem(), options.directory, health->disk,
-            internal.punch ? internal.punch : packs::punch_hole, options.open_files_max / 4);
+        env.packs =
+            std::make_unique<packs::Files>(*top.GetFileSystem(), options.directory, health->disk,
+                                           internal.punch ? internal.punch : packs::punch_hole,
+                                           options.open_files_max / 4, options.gate);
         health->disk->before_manifest = std::bind_front(&packs::Files::sync, env.packs.get());
     }
     auto cache = make_cache(options.block_cache_bytes);

@@ -15,6 +15,7 @@
 #include "service/site/driver.h"
 #include "service/stream/local_source.h"
 #include "wire/reader.h"
+#include "wire/text.h"
 #include "wire/writer.h"
 
 namespace asterias::node {
@@ -276,7 +277,28 @@ names::View& Node::names(ShardId shard) { return names_->view(shard); }
 
 execute::Fragments& Node::fragments() { return *fragments_; }
 
-void Node::set_disks(std::string setting) { fragments_->set_disks(std::move(setting)); }
+void Node::set_disks(std::string setting) {
+    options_.disks = setting;
+    fragments_->set_disks(std::move(setting));
+    if (started_ && !access_.closing()) give_disks_to_packs();
+}
+
+// A node without topics or files opens the engine too, because the balancer needs to know its room.
+void Node::give_disks_to_packs() {
+    std::vector<std::string> paths = wire::split_words(options_.disks, ",");
+    std::erase(paths, options_.directory);
+    if (access_.catalogue()->level < kv::Level::Histories) return;
+    if (paths.empty() && !engines_->is_bulk_wanted()) return;
+    engines_->open_bulk([this, paths](Result<port::Engine*> bulk) {
+        if (!bulk) return log_.warn("topics cannot use the setting disks: " + bulk.error().context);
+        if (port::ValueStore* const values = (*bulk)->values()) values->use_disks(paths);
+    });
+}
+
+std::vector<port::ValueDisk> Node::pack_disks() const {
+    port::ValueStore* const values = engines_->bulk() ? engines_->bulk()->values() : nullptr;
+    return values ? values->disks() : std::vector<port::ValueDisk>();
+}
 
 void Node::set_networks(const Options& now) {
     const std::string& host =
@@ -358,6 +380,7 @@ void Node::on_catalogue() {
     if (access_.catalogue()->has_removed(identity().node))
         return on_disowned({}, was_removed(identity().node));
     site_->on_catalogue();
+    give_disks_to_packs();
     const CataloguePtr known = access_.catalogue();
     if (take_pause_) take_pause_(is_paused(*known));
     names_->set_paused(is_paused(*known));

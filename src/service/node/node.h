@@ -45,6 +45,7 @@ public:
     // Both are null until they are open.
     port::Engine* main() const { return main_.get(); }
     port::Engine* bulk() const { return bulk_.get(); }
+    bool is_bulk_wanted() const { return bulk_ || !waiting_.empty(); }
     // Makes the bulk engine unless it is open. Calls `opened` once, perhaps inside this call.
     void open_bulk(Opened opened);
 
@@ -171,12 +172,14 @@ private:
                  std::function<void(Result<void>)> noted) override;
     void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) override;
     void open_bulk_engine(Engines::Opened opened) override;
+    std::vector<port::ValueDisk> pack_disks() const override;
     void on_catalogue() override;
     void on_claim(GroupId group) override;
     void on_keyspace_wanted(kv::Facet facet) override;
 
     static Features gather_features();
     void open_names();
+    void give_disks_to_packs();
     port::Task<Result<void>> fit_journals(kv::Level level);
     port::Task<Result<void>> check_indexes();
     port::Task<Result<Bytes>> answer_cursor(Bytes payload);

@@ -255,7 +255,7 @@ Result<void> Collector::move(const Live& values) {
                                                       : stored.size();
         }
         if (is_stopping_) return fail(Errc::Unavailable, "engine: closing");
-        if (!store_.files.disk().has_room_beside_flushes(bytes))
+        if (store_.is_crowded || !store_.files.disk().has_room_beside_flushes(bytes))
             return fail(Errc::NoSpace, "engine: no room to move values");
         TRY(store_.move(std::span(values).subspan(from, to - from)));
     }

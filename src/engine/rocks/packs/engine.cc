@@ -229,6 +229,7 @@ public:
     // The threads of the tables may still use the store, whose snapshots must end before them.
     ~PackedEngine() override {
         writers_.reset();
+        values_.stop_moving();
         collector_.reset();
         store_->take_deletions();
     }
@@ -243,7 +244,7 @@ public:
     EngineSeq written() const override { return written_; }
     EngineSeq durable() const override { return std::min(tables_->durable(), written()); }
     void request_flush() override { tables_->request_flush(); }
-    bool is_behind() const override { return tables_->is_behind(); }
+    bool is_behind() const override { return tables_->is_behind() || store_->is_crowded; }
     bool lacks_space() const override { return tables_->lacks_space(); }
     void release_formats() override { store_->begin(); }
     port::ValueStore* values() override { return &values_; }

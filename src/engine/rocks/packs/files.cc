@@ -1,10 +1,10 @@
 #include <algorithm>
-#include <charconv>
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "engine/rocks/packs/store_internal.h"
 #include "engine/rocks/rocks_internal.h"
+#include "engine/rocks/table_files_internal.h"
 #include "port/disk_gate.h"
 
 namespace asterias::engine::packs {
@@ -35,37 +35,41 @@ Files::Writer::~Writer() {
 }
 
 Files::Files(rocksdb::FileSystem& system, std::string directory, std::shared_ptr<Disk> disk,
-             Punch punch, size_t readers_max)
-    : system_(system),
-      directory_(std::move(directory)),
+             Punch punch, size_t readers_max, port::DiskGate* gate)
+    : places(std::move(directory), gate, readers_max),
+      system_(system),
       disk_(std::move(disk)),
-      punch_(std::move(punch)),
-      readers_max_(readers_max) {}
+      punch_(std::move(punch)) {}
 
-std::string Files::path_of(uint64_t pack) const {
-    return directory_ + "/" + std::to_string(pack) + std::string(kPackSuffix);
-}
-
-Result<std::map<uint64_t, uint64_t>> Files::list() const {
+Result<std::map<uint64_t, uint64_t>> Files::list() {
     std::vector<std::string> names;
-    IOStatus status = system_.GetChildren(directory_, {}, &names, nullptr);
+    IOStatus status = system_.GetChildren(places.home.path, {}, &names, nullptr);
     std::map<uint64_t, uint64_t> sizes;
     for (const std::string& name : names) {
-        uint64_t pack = 0;
-        std::from_chars(name.data(), name.data() + name.size(), pack);
-        if (status.ok() && directory_ + "/" + name == path_of(pack))
-            status = system_.GetFileSize(path_of(pack), {}, &sizes[pack], nullptr);
+        const uint64_t pack = pack_named(name);
+        if (!status.ok() || pack == kNoPack) continue;
+        status = system_.GetFileSize(path_of(pack), {}, &sizes[pack], nullptr);
+        places.put(pack, places.home, sizes[pack]);
     }
     if (!status.ok()) return std::unexpected(to_error(status, "list of packs"));
     return sizes;
 }
 
+// The pack may move between the first two questions.
+bool Files::is_unlinked(uint64_t pack) {
+    return places.is_at_home(pack) &&
+           system_.FileExists(places.home.path_of(pack), {}, nullptr).IsNotFound() &&
+           places.is_at_home(pack);
+}
+
 Result<Files::WriterPtr> Files::create(uint64_t pack) {
     auto writer = std::make_shared<Writer>();
     writer->pack = pack;
-    const IOStatus status = system_.NewWritableFile(path_of(pack), {}, &writer->file, nullptr);
+    const IOStatus status =
+        system_.NewWritableFile(places.home.path_of(pack), {}, &writer->file, nullptr);
     if (!status.ok()) return std::unexpected(to_error(status, "new pack"));
-    std::ignore = reader_of(pack);  // a shard cannot open the file itself
+    places.put(pack, places.home, 0);
+    std::ignore = reader_of(pack, places.find(pack));  // a shard cannot open the file itself
     const std::lock_guard lock(mutex_);
     has_new_names_ = true;
     return writer;
@@ -110,34 +114,40 @@ IOStatus Files::sync() {
     }
     if (!status.ok() || !has_new_names) return status;
     std::unique_ptr<rocksdb::FSDirectory> directory;
-    status = system_.NewDirectory(directory_, {}, &directory, nullptr);
+    status = system_.NewDirectory(places.home.path, {}, &directory, nullptr);
     return status.ok() ? directory->Fsync({}, nullptr) : status;
 }
 
-Result<Files::ReaderPtr> Files::reader_of(uint64_t pack) {
-    std::unique_lock lock(mutex_);
-    if (const auto open = readers_.find(pack); open != readers_.end()) {
-        open->second.used = ++reads_;
-        return open->second.file;
-    }
-    lock.unlock();
-    std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
-    const IOStatus status = system_.NewRandomAccessFile(path_of(pack), {}, &opened, nullptr);
-    if (status.IsPathNotFound())
-        return fail(Errc::Corrupt, "engine: " + path_of(pack) + " is missing");
-    if (!status.ok()) return std::unexpected(to_error(status, "read of a pack"));
-    ReaderPtr file = std::move(opened);
-    ReaderPtr closed;  // after the lock is released
-    lock.lock();
-    if (readers_.size() >= readers_max_) {
-        const auto oldest =
-            std::ranges::min_element(readers_, {}, [](const auto& one) { return one.second.used; });
-        closed = std::move(oldest->second.file);
-        readers_.erase(oldest);
-    }
-    readers_.try_emplace(pack, file, ++reads_);
-    lock.unlock();
-    return file;
+Result<Places::ReaderPtr> Files::reader_of(uint64_t pack, Places::Found found) {
+    if (found.reader) return found.reader;
+    if (NoWait::holds()) return std::unexpected(to_error(NoWait::refuse(), "read of a pack"));
+    auto open = [&system = system_,
+                 path = found.folder->path_of(pack)]() -> Result<Places::ReaderPtr> {
+        std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
+        const IOStatus status = system.NewRandomAccessFile(path, {}, &opened, nullptr);
+        if (status.IsPathNotFound()) return fail(Errc::Corrupt, "engine: " + path + " is missing");
+        if (!status.ok()) return std::unexpected(to_error(status, "read of a pack"));
+        return opened;
+    };
+    found.reader = TRY(found.folder->call(std::move(open)));
+    places.keep_open(pack, found);
+    return found.reader;
+}
+
+// The result is shorter if the file is.
+Result<Bytes> Files::read_at(const Places::Found& found, Extent extent) {
+    Places::ReaderPtr reader = TRY(reader_of(extent.pack, found));
+    const auto read = [file = std::move(reader), extent]() -> Result<Bytes> {
+        BytesBuilder blocks(extent.bytes);
+        char* const into = reinterpret_cast<char*>(blocks.extend(extent.bytes));
+        rocksdb::Slice got;
+        const IOStatus status = file->Read(extent.offset, extent.bytes, {}, &got, into, nullptr);
+        if (!status.ok()) return std::unexpected(to_error(status, "read of a pack"));
+        return blocks.take().slice(0, got.size());
+    };
+    if (NoWait::holds() || found.folder == &places.home) return read();
+    if (const NoWait cached; auto blocks = read()) return blocks;
+    return found.folder->call(read);
 }
 
 Result<Bytes> Files::read(const Pointer& pointer, ByteRange part) {
@@ -148,29 +158,34 @@ Result<Bytes> Files::read(const Pointer& pointer, ByteRange part) {
     const size_t from = part.offset / kBlockBytes * kBlockBytes;
     const size_t last_block = (part.offset + part.bytes - 1) / kBlockBytes;
     const size_t count = std::min<size_t>((last_block + 1) * kBlockBytes, extent.bytes) - from;
-    const ReaderPtr file = TRY(reader_of(extent.pack));
-    BytesBuilder blocks(count);
-    char* const into = reinterpret_cast<char*>(blocks.extend(count));
-    rocksdb::Slice got;
-    const IOStatus status = file->Read(extent.offset + from, count, {}, &got, into, nullptr);
-    if (!status.ok()) return std::unexpected(to_error(status, "read of a pack"));
-    if (got.size() != count || !pointer.matches(from / kBlockBytes, blocks.view()))
+    for (;;) {
+        const Places::Found found = places.find(extent.pack);
+        auto blocks = read_at(found, {extent.pack, extent.offset + from, count});
+        if (blocks && blocks->size() == count &&
+            pointer.matches(from / kBlockBytes, blocks->view()))
+            return blocks->slice(part.offset - from, part.bytes).compact();
+        if (places.find(extent.pack).folder != found.folder) continue;  // the pack has moved
+        if (!blocks) return blocks;
         return fail(Errc::Corrupt, "engine: " + path_of(extent.pack) + " is damaged at offset " +
                                        std::to_string(extent.offset + from));
-    return blocks.take().slice(part.offset - from, part.bytes).compact();
+    }
 }
 
-bool Files::punch(Extent extent) const {
-    return !disk_->failed() && punch_(path_of(extent.pack), extent.offset, extent.bytes);
+// A missing pack gets its holes when it is found again.
+bool Files::punch(Extent extent) {
+    if (disk_->failed()) return false;
+    if (places.is_missing({extent.pack, extent.offset, 1})) return true;
+    Folder& folder = *places.find(extent.pack).folder;
+    const auto work = [punch = punch_, path = folder.path_of(extent.pack), extent] {
+        return Result<bool>(punch(path, extent.offset, extent.bytes));
+    };
+    return folder.call(work).value_or(false);
 }
 
 // A file that stays, or that a crash brings back, is found to be empty after the next start.
 void Files::remove(uint64_t pack) {
-    std::unique_lock lock(mutex_);
-    auto closed = readers_.extract(pack);
-    lock.unlock();
-    closed = {};  // the blocks of an open file cannot be freed in steps
-    system_.DeleteFile(path_of(pack), {}, nullptr).PermitUncheckedError();
+    if (places.drop(pack))
+        system_.DeleteFile(places.home.path_of(pack), {}, nullptr).PermitUncheckedError();
 }
 
 }  // namespace asterias::engine::packs

@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "port/values.h"
+#include "wire/members.h"
 
 namespace asterias::engine::packs {
 
@@ -18,6 +19,7 @@ namespace asterias::engine::packs {
 inline constexpr std::string_view kOwnKeys = "\xff\xff";
 inline constexpr std::string_view kMarkKey = "\xff\xffm", kMigrationKey = "\xff\xffo";
 inline constexpr std::string_view kSpareKeys = "\xff\xffs", kDamagedKey = "\xff\xffu";
+inline constexpr std::string_view kDisksKey = "\xff\xffw";
 Bytes spare_key(std::string_view key);
 
 // The pack in a pointer to a value that this engine lacks.
@@ -62,5 +64,14 @@ std::string contents_key(uint64_t pack, uint64_t offset);
 Bytes encode_contents(std::span<const port::KeyValue> values);
 // Errors: Corrupt.
 Result<std::vector<Listed>> decode_contents(const port::KeyValue& row);
+
+// The other disks that may have packs of this engine.
+struct DiskRecord {
+    std::string name{};      // is random, and ends the name of the folder on each disk
+    uint64_t last_pack = 0;  // no pack with a higher number has left the directory of the tables
+    std::vector<std::string> paths{};
+    std::vector<std::string> stamps{};  // a random one for each of the last starts
+    WIRE_FIELDS(name, last_pack, paths, stamps)
+};
 
 }  // namespace asterias::engine::packs

@@ -19,18 +19,18 @@ constexpr uint64_t kPacksOfFlush = 2;
 // Values that were moved are long-lived, so they share packs. No rule names this stream.
 const std::string kMovedStream;
 
+bool deletes(const EngineBatch::Op& op, const Bytes& key) {
+    return op.kind == EngineBatch::Kind::DeleteRange && op.key <= key && key < op.value;
+}
+
+}  // namespace
+
 std::string random_mark() {
     std::random_device random;
     std::string mark(kMarkBytes, '\0');
     std::ranges::generate(mark, [&] { return static_cast<char>(random()); });
     return mark;
 }
-
-bool deletes(const EngineBatch::Op& op, const Bytes& key) {
-    return op.kind == EngineBatch::Kind::DeleteRange && op.key <= key && key < op.value;
-}
-
-}  // namespace
 
 Store::Pin::Pin(Store& store) : store_(store) {
     const std::lock_guard lock(store.mutex_);
@@ -58,12 +58,19 @@ Result<std::unique_ptr<Store>> Store::open(Tables tables, Files& files, Options 
         store->last_pack_ = pack;
         store->has_packs_ = true;
     }
+    if (const auto stored = TRY(rows->get(kDisksKey))) {
+        auto disks = members::decode<DiskRecord>(*stored);
+        if (!disks) return fail(Errc::Corrupt, "engine: the list of its disks is malformed");
+        store->disks_ = std::move(*disks);
+        store->last_pack_ = std::max(store->last_pack_, store->disks_.last_pack);
+    }
     TRY(store->check_sizes(*rows));
     return store;
 }
 
 // Reads the contents rows of each pack from its end, until it reaches the bytes that the file has.
 // Without this check, a replica that has lost packs would count as whole until the next scrub.
+// The packs on other disks count as missing until the Mover has found them.
 Result<void> Store::check_sizes(port::EngineSnapshot& rows) {
     for (std::string end = contents_key(UINT64_MAX, 0);;) {
         const auto last = TRY(rows.scan_down(contents_key(0, 0), end, {.entries = 1}));
@@ -79,18 +86,12 @@ Result<void> Store::check_sizes(port::EngineSnapshot& rows) {
                 break;
             }
             if (!TRY(pointer_of(listed, rows))) continue;
-            if (options.log) options.log->warn(files.path_of(pack) + " is missing or too short");
-            short_packs_[pack] = packs_[pack].settled;
+            files.places.miss(pack, listed.extent.end());
             const uint64_t size = values.back().extent.end();
             packs_[pack] = {.settled = size, .live_bytes = size, .is_doubted = true};
             has_packs_ = true;
         }
     }
-}
-
-bool Store::is_missing(const Extent& extent) const {
-    const auto found = short_packs_.find(extent.pack);
-    return extent.pack == kNoPack || (found != short_packs_.end() && extent.end() > found->second);
 }
 
 Result<std::optional<Bytes>> Store::pointer_of(const Listed& listed,
@@ -311,8 +312,17 @@ Result<void> Store::store_mark() {
 }
 
 Result<void> Store::check_room(uint64_t bytes) const {
-    if (files.disk().available().value_or(UINT64_MAX) >= options.reserve_bytes + bytes) return {};
+    const uint64_t left =
+        (outflow == Outflow::Slow ? kReservesOfCopies : 1) * options.reserve_bytes;
+    if (files.disk().available().value_or(UINT64_MAX) >= left + bytes) return {};
     return fail(Errc::NoSpace, "engine: staging would use up the reserve");
+}
+
+bool Store::has_room_to_mend(uint64_t bytes) const {
+    if (!files.disk().has_room_beside_flushes(bytes)) return false;
+    return outflow == Outflow::Free || !files.places.is_incomplete() ||
+           files.disk().available().value_or(UINT64_MAX) >=
+               kReservesOfCopies * options.reserve_bytes;
 }
 
 // --- installs ------------------------------------------------------------------------------------
@@ -382,6 +392,26 @@ bool Store::is_pinned(uint64_t pack, port::EngineSeq seq) {
     const std::lock_guard lock(mutex_);
     return std::any_of(pins_.begin(), pins_.lower_bound(seq),
                        [pack](const auto& pin) { return pack <= pin.second; });
+}
+
+// --- for the mover -------------------------------------------------------------------------------
+
+uint64_t Store::last_pack() {
+    const std::lock_guard lock(mutex_);
+    return last_pack_;
+}
+
+void Store::adopt(uint64_t pack, uint64_t bytes) {
+    const std::lock_guard no_check(checking);
+    const std::lock_guard lock(mutex_);
+    const auto [found, is_new] = packs_.try_emplace(pack, Pack{.live_bytes = bytes});
+    Pack& known = found->second;
+    if (known.is_open) return;
+    known.settled = std::max(known.settled, bytes);
+    known.is_doubted |= is_new || known.checked_round > 0;
+    last_pack_ = std::max(last_pack_, pack);
+    has_packs_ = true;
+    bell.ring();
 }
 
 }  // namespace asterias::engine::packs

@@ -22,10 +22,17 @@
 #include "engine/rocks/disk_internal.h"
 #include "engine/rocks/engine.h"
 #include "engine/rocks/packs/format.h"
+#include "engine/rocks/packs/places_internal.h"
 
 namespace asterias::engine::packs {
 
-// The files of the packs, in the directory of the database.
+// While packs leave the home too slowly, rebuilds and drains leave so many reserves available
+// there. Writers are slowed down only later, and the journal refuses them at one reserve.
+inline constexpr uint64_t kReservesOfCopies = 4, kReservesOfWriters = 3;
+
+std::string random_mark();
+
+// The files of the packs. They are written in the directory of the database, and read at any place.
 // 1. sync() makes all completed appends durable, with the names of their files. It runs before
 //    each record of the manifest, so no durable pointer leads to bytes that a crash can lose.
 // 2. A failed write or sync fails the Disk, unless the write has only found no space.
@@ -48,17 +55,15 @@ public:
 
     // `system` outlives this object. At most `readers_max` files stay open for reading.
     Files(rocksdb::FileSystem& system, std::string directory, std::shared_ptr<Disk> disk,
-          Punch punch, size_t readers_max);
+          Punch punch, size_t readers_max, port::DiskGate* gate);
 
     Disk& disk() const { return *disk_; }
-    std::string path_of(uint64_t pack) const;
-    // Returns the size of each pack, by its number.
-    Result<std::map<uint64_t, uint64_t>> list() const;
+    std::string path_of(uint64_t pack) { return places.find(pack).folder->path_of(pack); }
+    // Gives each pack in the directory its place, and returns their sizes by their numbers.
+    Result<std::map<uint64_t, uint64_t>> list();
 
-    // True if the file has left the directory. An open descriptor can still read and write it.
-    bool is_unlinked(uint64_t pack) const {
-        return system_.FileExists(path_of(pack), {}, nullptr).IsNotFound();
-    }
+    // True if the file was deleted at home. An open descriptor can still read and write it.
+    bool is_unlinked(uint64_t pack);
 
     Result<WriterPtr> create(uint64_t pack);
     // After an error, the writer takes nothing more.
@@ -68,29 +73,22 @@ public:
     // Errors: Corrupt, Io. Under a NoWait, any error may mean that the read would have waited.
     Result<Bytes> read(const Pointer& pointer, ByteRange part);
 
-    bool punch(Extent extent) const;
+    bool punch(Extent extent);
     void remove(uint64_t pack);
 
-private:
-    using ReaderPtr = std::shared_ptr<rocksdb::FSRandomAccessFile>;
-    struct Reader {
-        ReaderPtr file;
-        uint64_t used = 0;
-    };
+    Places places;
 
-    Result<ReaderPtr> reader_of(uint64_t pack);
+private:
+    Result<Places::ReaderPtr> reader_of(uint64_t pack, Places::Found found);
+    Result<Bytes> read_at(const Places::Found& found, Extent extent);
 
     rocksdb::FileSystem& system_;
-    const std::string directory_;
     const std::shared_ptr<Disk> disk_;
     const Punch punch_;
-    const size_t readers_max_;
 
     std::mutex mutex_;  // never held during a call of the file system
     std::set<WriterPtr> unsynced_;
     bool has_new_names_ = false;
-    std::map<uint64_t, Reader> readers_;
-    uint64_t reads_ = 0;
 };
 
 // The engine below the packs, which holds the pointers and all other rows.
@@ -160,10 +158,8 @@ public:
     Bytes encode(const Pointer& pointer) const { return encode_pointer(mark_, pointer); }
     // Writes the mark, unless the tables have it.
     Result<void> store_mark();
-    // Whether live values lay in packs that were missing or too short at the opening.
-    bool was_incomplete() const { return !short_packs_.empty(); }
-    // Whether the value is one of those, or lies in no pack.
-    bool is_missing(const Extent& extent) const;
+    // Whether the value's pack is missing or too short, or the value lies in no pack.
+    bool is_missing(const Extent& extent) const { return files.places.is_missing(extent); }
     // Returns the pointer of the value's row or of its spare, or nothing if the value is dead.
     Result<std::optional<Bytes>> pointer_of(const Listed& listed, port::EngineSnapshot& rows) const;
     // Returns a part of the value for which a table holds `stored`.
@@ -184,6 +180,8 @@ public:
     Result<void> add_spares(const std::string& stream, std::span<const port::KeyValue> values);
     // Errors: NoSpace if so many bytes of a snapshot would use up the reserve.
     Result<void> check_room(uint64_t bytes) const;
+    // A failed disk may have held far more than the home can take.
+    bool has_room_to_mend(uint64_t bytes) const;
 
     // These three are for a staging, which keeps its writer, and names its packs to release().
     Result<Appended> append(Files::WriterPtr writer, std::span<const port::KeyValue> values,
@@ -205,6 +203,16 @@ public:
     // Returns true if a snapshot that is older than `seq` may read the pack.
     bool is_pinned(uint64_t pack, port::EngineSeq seq);
 
+    // The following are for the Mover.
+    const DiskRecord& disks_at_opening() const { return disks_; }
+    uint64_t last_pack();
+    // A file of this pack was found or made. It may lack holes, or have no live value at all.
+    void adopt(uint64_t pack, uint64_t bytes);
+    // How closed packs leave the home. Without other disks, it is Free.
+    enum class Outflow : uint8_t { Free, Slow, Blocked };
+    std::atomic<Outflow> outflow{Outflow::Free};
+    std::atomic<bool> is_crowded{false};  // writers should hold back
+
     const Tables tables;
     Files& files;
     const Options options;
@@ -222,7 +230,7 @@ private:
     void note(Deletion deletion);
 
     std::string mark_;
-    std::map<uint64_t, uint64_t> short_packs_;  // with their sizes; constant after the opening
+    DiskRecord disks_;
     std::atomic<bool> has_begun_{false}, has_stored_mark_{false}, has_packs_{false};
     std::atomic<uint64_t> unflushed_bytes_{0};
     // Writes share this lock. A move holds it while it compares and replaces its pointers.

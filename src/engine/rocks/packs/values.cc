@@ -15,6 +15,7 @@ using port::NamedRows;
 using Form = NamedRow::Form;
 
 constexpr uint32_t kFaultsOfBadPack = 3;
+constexpr size_t kMissingPacksLogged = 100;
 constexpr size_t kUnstoredBytesMax = kValueBytesMax;
 constexpr port::ScanLimit kSparesOfStep{.entries = 4096};
 
@@ -129,6 +130,11 @@ Values::Values(Store& store) : store_(store) {
         if (in.ok() && present(name, *now).value_or(std::nullopt))
             damaged_.note(name.key, name.value, "");
     }
+    mover_ = std::make_unique<Mover>(store,
+                                     [this](uint64_t pack) { std::ignore = examine(pack, true); });
+    for (const uint64_t pack : store.files.places.missing(kMissingPacksLogged))
+        if (store.options.log)
+            store.options.log->warn(store.files.path_of(pack) + " is missing or too short");
 }
 
 void Values::store_damaged() {
@@ -235,13 +241,14 @@ void Values::examine() {
     store_damaged();
 }
 
-Result<void> Values::examine(uint64_t pack) {
+Result<void> Values::examine(uint64_t pack, bool empties) {
     const Store::Pin pin(store_);
     const auto now = store_.tables.engine.snapshot();
     for (const KeyValue& row : TRY(now->scan(contents_key(pack, 0), contents_key(pack + 1, 0), {})))
         for (const Listed& listed : TRY(decode_contents(row)))
             if (const auto stored = TRY(store_.pointer_of(listed, *now)))
-                std::ignore = value_of(listed.key, *stored, {});
+                if (value_of(listed.key, *stored, {}) && empties)
+                    TRY(store_.move(std::vector<KeyValue>{{Bytes::copy(listed.key), *stored}}));
     return {};
 }
 
@@ -250,7 +257,7 @@ std::string Values::stream_for(const std::vector<KeyValue>& values) const {
 }
 
 Result<void> Values::store_anew(const std::vector<KeyValue>& values) {
-    if (!store_.files.disk().has_room_beside_flushes(bytes_in(values)))
+    if (!store_.has_room_to_mend(bytes_in(values)))
         return fail(Errc::NoSpace, "engine: no room for repaired values");
     const std::lock_guard appending(appending_);
     const auto now = store_.tables.engine.snapshot();

@@ -7,7 +7,7 @@
 // Threading: any thread.
 #pragma once
 
-#include "engine/rocks/packs/store_internal.h"
+#include "engine/rocks/packs/mover_internal.h"
 #include "port/values.h"
 
 namespace asterias::engine::packs {
@@ -16,13 +16,18 @@ class Values final : public port::ValueStore {
 public:
     // `store` outlives this object.
     explicit Values(Store& store);
+    // Call this before the tables close.
+    void stop_moving() { mover_.reset(); }
 
     // As Store::value_of(), for a reader that may wait. Errors: Unavailable, those of the tables.
     Result<Bytes> value_of(std::string_view key, const Bytes& stored, ByteRange part);
 
     std::shared_ptr<port::NamedView> view() override;
     void with_damaged(const std::function<void(port::DamagedValues&)>& visit) override;
-    bool was_incomplete() const override { return store_.was_incomplete(); }
+    bool was_incomplete() const override { return store_.files.places.is_incomplete(); }
+    uint64_t losses() const override { return store_.files.places.losses(); }
+    void use_disks(const std::vector<std::string>& paths) override { mover_->use(paths); }
+    std::vector<port::ValueDisk> disks() override { return mover_->report(); }
     Result<void> drop_spares(const port::Span& span) override;
     Result<port::NamedRow> read(const port::NamedRow& name) override;
     void examine() override;
@@ -45,7 +50,8 @@ private:
     std::optional<Bytes> unstored(const port::NamedRow& name);
     // If the value's pack has left the directory, lists the value as damaged and returns true.
     bool note_unlinked(std::string_view key, const Bytes& stored);
-    Result<void> examine(uint64_t pack);
+    // Lists the damaged values of the pack. With `empties`, the others move into a new pack.
+    Result<void> examine(uint64_t pack, bool empties = false);
     void store_damaged();
     Result<void> store_anew(const std::vector<port::KeyValue>& values);
     std::string stream_for(const std::vector<port::KeyValue>& values) const;
@@ -61,6 +67,8 @@ private:
     std::map<uint64_t, uint32_t> faults_;  // by pack, since it was last examined
     std::deque<Unstored> unstored_;        // mended values that the disk did not take
     size_t unstored_bytes_ = 0;
+
+    std::unique_ptr<Mover> mover_;
 };
 
 }  // namespace asterias::engine::packs

@@ -29,6 +29,7 @@ constexpr Duration kTransferTold = seconds(10), kTransferToldEach = milliseconds
 Bytes encode(const NodeReport& r) {
     wire::Writer out;
     members::write_member(out.u64(r.cluster.value), r);
+    if (r.bulk_room > 0) out.varint(r.bulk_room);
     return out.take();
 }
 
@@ -36,9 +37,12 @@ Result<NodeReport> decode_report(const Bytes& bytes) {
     wire::Reader in(bytes);
     NodeReport r{ClusterId(in.u64())};
     members::read_member(in, r);
+    const bool has_bulk_room = in.ok() && !in.at_end();
+    if (has_bulk_room) r.bulk_room = in.varint();
     for (LedGroup& led : r.groups)
         led.report.leader = r.node;
-    if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "the report of a node is invalid");
+    if (!in.ok() || !in.at_end() || (has_bulk_room && r.bulk_room == 0))
+        return fail(Errc::Corrupt, "the report of a node is invalid");
     return r;
 }
 
@@ -160,6 +164,8 @@ port::Task<NodeReport> Surveyor::report() {
     if (const auto space = co_await access_.shard().disk().space(access_.options().directory))
         report.room =
             space->available - std::min(space->available, port::default_reserve(space->total));
+    for (const port::ValueDisk& disk : access_.events().pack_disks())
+        report.bulk_room += disk.room;
     report.may_lead = !clocks_.wrong();
     const Duration told =
         kTransferTold + kTransferToldEach * std::ssize(access_.catalogue()->keyspaces);
@@ -213,6 +219,7 @@ port::Task<ClusterView> Surveyor::survey() {
         const auto it = reports.find(member.node);
         out.view.nodes.push_back(node_of(member, it == reports.end() ? nullptr : &it->second, out));
         out.view.nodes.back().shards = member.shards;
+        if (it != reports.end()) out.view.nodes.back().bulk_room = it->second.bulk_room;
     }
     for (const catalogue::Keyspace& k : out.catalogue->keyspaces)
         for (const catalogue::RingCopy& copy : k.ring.copies)
@@ -225,6 +232,7 @@ port::Task<ClusterView> Surveyor::survey() {
         out.view.groups.push_back({led[group].report, group, keyspace ? keyspace->name : "system",
                                    wanted_copies(*out.catalogue, group),
                                    is_pinned(*out.catalogue, group), !serves});
+        out.view.groups.back().is_bulk = keyspace && kv::is_bulk(keyspace->facet());
         // An idle group is no load, so the groups of topics, files and queues each form a pool.
         if (const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
             kv::is_numbered(facet))

@@ -36,6 +36,7 @@ struct NodeReport {
     bool may_lead = true;
     bool transferred = false;  // an operator recently moved a leadership away from the node
     std::vector<LedGroup> groups{};
+    uint64_t bulk_room = 0;  // follows the fields unless it is 0, as it is before level 7
     bool operator==(const NodeReport&) const = default;
     // The cluster ID is encoded before these fields, with a fixed size.
     WIRE_FIELDS(node, generation, room, may_lead, transferred, groups)

@@ -152,7 +152,8 @@ port::Task<Next> Mender::refill_directory(const ClusterView& seen, Repair repair
         const placement::Group* group = group_in(seen, copy.group);
         if (!group || group->votes(repair.node) || group->voters.size() >= copy.voters) continue;
         state = Next::Wait;
-        if (!group->leader || group->changing || seen.view.find(repair.node)->room <= group->bytes)
+        if (!group->leader || group->changing ||
+            group->room_on(*seen.view.find(repair.node)) <= group->bytes)
             continue;
         const ReplicaChange order{
             ReplicaChange::What::Add, group->name, repair.node, {}, copy.witness};
@@ -349,6 +350,16 @@ port::Task<std::vector<admin::Finding>> Repairs::findings() {
                          "",
                          "a repair has set files aside in " + directory + ": " + short_reason(kept),
                          "Delete them when all is well, and you no longer want to examine them."});
+    for (const port::ValueDisk& disk : access_.events().pack_disks())
+        for (const std::string& name : disk.foreign)
+            found.push_back(
+                {FindingCode::RepairFilesKept,
+                 access_.self(),
+                 {},
+                 "",
+                 disk.path + "/" + name + " has topics and files of another data directory",
+                 "This node does not use that folder. If a repair or a replacement has left it, "
+                 "and no other node uses it, delete it to free its space."});
     co_return found;
 }
 

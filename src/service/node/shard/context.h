@@ -8,6 +8,7 @@
 #include "port/engine.h"
 #include "port/scope.h"
 #include "port/shard.h"
+#include "port/values.h"
 #include "service/node/identity/identity.h"
 #include "service/node/shard/options.h"
 #include "service/rpc/call.h"
@@ -35,6 +36,8 @@ public:
     virtual void keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> noted) = 0;
     // Makes the bulk engine unless it is open, and calls `opened` once, there.
     virtual void open_bulk_engine(std::function<void(Result<port::Engine*>)> opened) = 0;
+    // The disks beside the data directory that have packs of the bulk engine.
+    virtual std::vector<port::ValueDisk> pack_disks() const = 0;
     // Shard 0 knows a newer catalogue.
     virtual void on_catalogue() = 0;
     // A partition that this node leads claims more of the size limit of its keyspace.

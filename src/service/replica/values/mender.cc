@@ -28,6 +28,7 @@ ValueMender::ValueMender(Group& group, ValueExchange& exchange, Cached cached)
       cached_(std::move(cached)),
       store_(group.parts.engine.values()),
       span_(store_ ? values_span(group.keyspace) : port::Span()),
+      losses_(store_ ? store_->losses() : 0),
       wants_search_(store_ && store_->was_incomplete()) {}
 
 bool ValueMender::is_on() const {
@@ -40,7 +41,9 @@ port::NamedRows ValueMender::damaged(size_t count_max) const {
     return names;
 }
 
-bool ValueMender::lacks_values() const { return wants_search_ || !damaged(1).empty(); }
+bool ValueMender::lacks_values() const {
+    return wants_search_ || (store_ && store_->losses() != losses_) || !damaged(1).empty();
+}
 
 // The log after the snapshot deletes most of these rows, so it gets a moment for that.
 void ValueMender::search() {
@@ -130,9 +133,12 @@ void ValueMender::tick() {
     group_.scope.spawn("replica.mend_values", run());
 }
 
+// A search that was resumed is followed by a whole one.
 port::Task<Result<void>> ValueMender::mend_listed() {
+    const Bytes resumed = std::exchange(resume_at_, {});
     size_t left = 0;
-    for (port::Span rest = span_; rest.from < rest.to && !group_.scope.stop_requested();) {
+    for (port::Span rest{std::max(span_.from, resumed), span_.to};
+         rest.from < rest.to && !group_.scope.stop_requested();) {
         const auto list = [store = store_, rest, limit = page_limit(group_.parts)] {
             return store->view()->list(rest, limit);
         };
@@ -142,15 +148,21 @@ port::Task<Result<void>> ValueMender::mend_listed() {
                       [](auto& row) { return row.form != port::NamedRow::Form::Damaged; });
         if (page.rows.empty()) continue;
         const auto outcome = co_await mend_all(page.rows, kMenderPatience);
+        if (outcome.error && outcome.error->code == Errc::NoSpace) {
+            resume_at_ = page.rows.front().key;
+            if (resume_at_ != resumed) backoff_.reset();
+        }
         if (outcome.error) co_return std::unexpected(*outcome.error);
         left += page.rows.size() - outcome.fetched;
     }
-    wants_search_ = left > kLeftBySearchMax;
+    wants_search_ = left > kLeftBySearchMax || !resumed.empty();
     co_return Result<void>();
 }
 
 port::Task<> ValueMender::run() {
     Result<void> done;
+    const uint64_t losses = store_->losses();
+    wants_search_ |= std::exchange(losses_, losses) != losses;
     if (wants_search_) done = co_await mend_listed();
     const auto examine = [store = store_] {
         store->examine();

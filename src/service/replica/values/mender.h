@@ -64,6 +64,8 @@ private:
     const Cached cached_;
     port::ValueStore* const store_;
     const port::Span span_;
+    uint64_t losses_;  // of the store, when the last search began
+    Bytes resume_at_;  // the key at which a search has found no room, or empty
     bool wants_search_, may_have_spares_ = true, is_running_ = false;
     Instant next_run_;
     Backoff backoff_{milliseconds(250), seconds(10)};
