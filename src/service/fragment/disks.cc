@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "service/fragment/limits.def"
+#include "service/node/shard/context.h"
 #include "service/node/shard/options.h"
 #include "wire/text.h"
 
@@ -303,6 +304,18 @@ std::vector<DiskReport> Disks::reports() const {
                                                : "full";
         all.push_back({access_.self().value, disk->path, state, disk->space.total,
                        disk->space.available, disk->error});
+    }
+    for (const port::ValueDisk& packs : access_.events().pack_disks()) {
+        if (!packs.error && !packs.is_draining) continue;
+        auto known = std::ranges::find(all, packs.path, &DiskReport::path);
+        if (known == all.end()) known = all.emplace(known);
+        if (!known->error)
+            *known = {access_.self().value,
+                      packs.path,
+                      packs.error ? "failed" : "draining",
+                      packs.total_bytes,
+                      packs.available_bytes,
+                      packs.error};
     }
     return all;
 }

@@ -79,20 +79,21 @@ std::string promise_of(chunk::Code code) {
 
 void add_disk_finding(const DiskReport& disk, std::vector<admin::Finding>& all) {
     if (disk.error)
-        all.emplace_back(
-            FindingCode::FileDiskFailed, "the disk " + disk.path + " has failed: " + *disk.error,
-            "Its fragments are rebuilt from the other nodes. Replace the disk and create "
-            "that directory on it, or take the directory out of the setting disks.");
+        all.emplace_back(FindingCode::FileDiskFailed,
+                         "the disk " + disk.path + " has failed: " + *disk.error,
+                         "Its data is rebuilt from the other nodes. Replace the disk and create "
+                         "that directory on it, or take the directory out of the setting disks.");
     else if (disk.state == "draining")
         all.emplace_back(
             FindingCode::FileDiskDraining,
-            "the fragments in " + disk.path + " are moving to the node's other disks",
+            "the data in " + disk.path + " is moving to the node's other disks",
             "Keep the disk until this finding is gone. The other disks need room for its "
-            "fragments.");
+            "data.");
     else if (disk.state == "full")
-        all.emplace_back(FindingCode::FileDiskFull,
-                         "the disk " + disk.path + " has no room for more fragments",
-                         "Delete files, or add a directory to the setting disks of this node.");
+        all.emplace_back(
+            FindingCode::FileDiskFull,
+            "the disk " + disk.path + " has no room for more topics or files",
+            "Delete topics or files, or add a directory to the setting disks of this node.");
 }
 
 }  // namespace
