@@ -1,6 +1,6 @@
 // port/volume.h: a directory of small files that are written once, on a disk that may fail alone.
 // 1. Paths are relative to that directory. Errors are those of port/disk.h, and end no process.
-// 2. A disk that hangs delays only the tasks of its own volume, which end with Errc::Timeout. Such a
+// 2. A hanging disk delays only the tasks of its own volume, which end with Errc::Timeout. Such a
 //    task may still take effect, but before any task that begins later and succeeds.
 // Threading: as for its port::Disk. The volume outlives its tasks.
 #pragma once
