@@ -26,7 +26,7 @@ struct CompiledRights {
 
 namespace {
 
-// Compiling the rules of a user takes longer than most scripts do.
+// The key is all that the gateway has sent, so changed rights never match an older entry.
 std::shared_ptr<const CompiledRights> compiled_rights(ScriptHost& host, std::string_view sent) {
     constexpr size_t kUsersKept = 32;
     if (!host.interpreters) host.interpreters = std::make_shared<Interpreters>();
