@@ -81,7 +81,9 @@ MARKS = {
     ],
     "records": [Mark(r"MiB/s .* (\S+ partitions)", r"large records, \1 : fio", 0.35)],
     "objects": [
-        Mark(r"MiB/s (\w+)", r"large objects \1 : MinIO", 1),
+        Mark(r"MiB/s written.*copies", "large objects written, three copies : MinIO", 0.6),
+        Mark(r"MiB/s written.*code", "large objects written, coded : MinIO", 1),
+        Mark(r"MiB/s read over S3, (.*)", r"large objects read, \1 : MinIO", 1),
         Mark(r"(PUT|GET)/s", r"\1 of small objects : MinIO", 1),
     ],
     "proxy": [Mark(r"proxied .* (\S+ bytes).* against (\w+)", r"proxy, \1 : \2", 0.9)],

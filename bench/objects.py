@@ -3,20 +3,21 @@ import contextlib
 import functools
 import http.client
 import os
+import signal
 import subprocess
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from _usage import MIB
+from _usage import MIB, peak_memory_bytes
 from botocore.auth import S3SigV4QueryAuth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from bulk import PATIENCE, WRITES_AIM, Meter
+from bulk import PATIENCE, Meter
 from conda import installed_prefix
 from http_port import run_wrk
 from measuring import Bench
-from processes import free_port_base, wait_until
+from processes import free_port_base, listener, wait_until
 from sizes import Figures
 from systems import System
 
@@ -24,7 +25,6 @@ HOST = "127.0.0.1"
 NODES = 3
 OBJECT_MIB = 64
 CLIENTS = 4
-CODES = ("copies", "2+1")  # beside the default
 REGION = "us-east-1"
 KEY_ID, SECRET = "bench", 40 * "0"
 SMALL_BYTES, SMALL_OBJECTS, SMALL_CLIENTS = 4096, 2000, 32
@@ -85,14 +85,26 @@ def small_objects(bench: Bench, system: System, port: int, method: str) -> Figur
     return {method: figures["per_second"], f"{method}_cpu_us": figures["cpu_us"]}
 
 
-def transfer(bench: Bench, system: System, port: int, code: str = "log") -> Figures:
+def evict(directory: str) -> None:
+    """Drops the files from the page cache, so that both systems read from the disk."""
+    os.sync()
+    for folder, _, names in os.walk(directory):
+        for name in names:
+            with contextlib.suppress(OSError), open(os.path.join(folder, name), "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def transfer(bench: Bench, system: System, port: int, code: str = "") -> Figures:
     """Starts the system, writes `--mib`, reads it, and deletes the system with its data."""
     content = os.urandom(OBJECT_MIB * MIB)
     paths = [f"/bench/{number}" for number in range(max(1, bench.options.mib // OBJECT_MIB))]
     mib = len(paths) * OBJECT_MIB
 
+    def read(path: str) -> bool:
+        return succeeds(port, "GET", path, b"", len(content))
+
     def timed(name: str, request: Callable[[str], bool]) -> Figures:
-        os.sync()
+        evict(system.directory)
         meter, begin = Meter(system.pids()), time.monotonic()
         with ThreadPoolExecutor(CLIENTS) as pool:
             try:
@@ -108,24 +120,28 @@ def transfer(bench: Bench, system: System, port: int, code: str = "log") -> Figu
     with bench.running(system):
         first = content[: 16 * MIB]  # enough chunks to create their groups
         wait_until("a bucket", lambda: succeeds(port, "PUT", "/bench"), PATIENCE)
-        if code != "log":
+        if code:
             command = [bench.options.program, "storage", "set", "bench", code]
             command += ["--node", f"{HOST}:{system.ports[0]}"]
             subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
         wait_until("an object", lambda: succeeds(port, "PUT", "/bench/first", first), PATIENCE)
         figures = timed("written", lambda path: succeeds(port, "PUT", path, content))
-        figures |= timed("read", lambda path: succeeds(port, "GET", path, b"", len(content)))
+        figures |= timed("read", read)
+        figures["peak_mib"] = max(map(peak_memory_bytes, system.pids())) / MIB
         for number in range(SMALL_OBJECTS):
             succeeds(port, "PUT", f"/bench/small/{number}", content[:SMALL_BYTES])
         # wrk ends with uploads under way. After that, MinIO refuses some of the reads.
         for method in ("GET", "PUT"):
             figures |= small_objects(bench, system, port, method)
+        os.kill(listener(port + NODES - 1, system.pids()), signal.SIGKILL)
+        wait_until("a read without a node", lambda: read(paths[0]), PATIENCE)
+        figures |= timed("degraded", read)
     bench.raw.append(dict(figures, system=system.name, mode="objects", code=code))
     return figures
 
 
 def objects(bench: Bench) -> None:
-    def of_asterias(code: str = "log") -> Figures:
+    def of_asterias(code: str = "") -> Figures:
         cluster, port = bench.asterias(NODES), free_port_base(NODES)
         cluster.command += f" --s3-port {port}"
         return transfer(bench, cluster, port, code)
@@ -134,20 +150,16 @@ def objects(bench: Bench) -> None:
         minio = bench.make(Minio)
         return transfer(bench, minio, minio.base)
 
-    others = (functools.partial(of_asterias, code) for code in CODES)
-    a, b, *coded = bench.alternate(of_asterias, of_minio, *others)
-    for name in ("written", "read"):
-        bench.table.compare(f"MiB/s {name} over S3 in objects of {OBJECT_MIB} MiB", a, b, name)
-        bench.table.compare("  CPU ms for each MiB on a node", a, b, f"{name}_cpu_ms", "{:.1f}")
-        if name == "written":
-            what = f"  writes of each byte on a node (aim {WRITES_AIM})"
-            bench.table.compare(what, a, b, "written_writes", "{:.2f}")
-        for code, c in zip(CODES, coded):
-            bench.table.compare(f"MiB/s {name} with the code {code}", c, b, name)
-            bench.table.compare("  CPU ms for each MiB on a node", c, b, f"{name}_cpu_ms", "{:.1f}")
-            if name == "written":
-                what = "  writes of each byte on a node"
-                bench.table.compare(what, c, b, "written_writes", "{:.2f}")
+    a, b, coded = bench.alternate(of_asterias, of_minio, functools.partial(of_asterias, "2+1"))
+    row = bench.table.compare
+    for form, own in ("three copies", a), ("code 2+1", coded):
+        row(f"MiB/s written over S3 in objects of {OBJECT_MIB} MiB, {form}", own, b, "written")
+        row("  CPU ms for each MiB on a node", own, b, "written_cpu_ms", "{:.1f}")
+        row("  writes of each byte on a node", own, b, "written_writes", "{:.2f}")
+        row(f"MiB/s read over S3, {form}", own, b, "read")
+        row("  CPU ms for each MiB on a node", own, b, "read_cpu_ms", "{:.1f}")
+        row("  MiB/s with a node down", own, b, "degraded")
+        row("  highest MiB of memory of a node", own, b, "peak_mib")
     for method in ("PUT", "GET"):
         what = f"{method}/s over S3 of {SMALL_BYTES // 1024} KiB, {SMALL_CLIENTS} clients"
         bench.table.compare(what, a, b, method)

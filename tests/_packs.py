@@ -2,7 +2,7 @@
 import pathlib
 import random
 
-from _cli import DONE, finished
+from _cli import DONE, asterias, finished
 from _cluster import run
 from _locks import surely
 from _tap import PATIENCE, poll
@@ -25,9 +25,15 @@ def append(node, count):
     return records
 
 
+def logged_bucket(node, name="b"):
+    """Creates a bucket that keeps even its large files in packs."""
+    if surely(node, "FILE.CREATE", name) == 1:
+        asterias(node, "storage", "set", name, "log")
+
+
 def upload(node, name, mib):
     content = random.Random(name).randbytes(mib * MIB)
-    surely(node, "FILE.CREATE", "b")
+    logged_bucket(node)
     surely(node, "FILE.PUT", f"b/{name}", content)
     return content
 

@@ -126,10 +126,14 @@ await claim("a bucket shows its rules", async () => {
   await auditWidths();
 });
 
-await claim("the storage shows the code of each bucket", async () => {
+await claim("the storage shows the disks, the codes, and how many nodes may fail", async () => {
   await redis("FILE.CREATE", "large");
+  const body = randomBytes(2 ** 20);
+  assert.ok((await fetch(`${places.s3}large/one`, { method: "PUT", body })).ok);
   await page.goto(`${places.dev}#files`);
   await press("Storage");
-  await see(/large\s*log/, card("Codes"));
+  await see("serving", card("Disks"));
+  await see(/large\s*copies/, card("Codes"));
+  await see(/may fail\s*2/, card("Large files"));
   await auditWidths();
 });

@@ -12,7 +12,7 @@ from _backup import done, resp
 from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, finished, told
 from _cluster import Cluster, kill_together
 from _locks import code_of, fields, surely
-from _packs import packs_of
+from _packs import logged_bucket, packs_of
 from _released import FOLDER, Released
 from _s3 import client, content
 from _sandbox import put_on_volumes
@@ -167,7 +167,7 @@ def test_disks_are_added_drained_lost_and_replaced_while_the_node_serves(start_c
 
 
 def test_a_bucket_is_converted_both_ways_and_a_copy_keeps_the_safer_code(cluster, node):
-    surely(node, "FILE.CREATE", "b")
+    logged_bucket(node)
     surely(node, "FILE.VERSIONING", "b", "enabled")
     files = upload(node, "k") | upload(node, "k")
     coded(node)
@@ -179,7 +179,7 @@ def test_a_bucket_is_converted_both_ways_and_a_copy_keeps_the_safer_code(cluster
     poll(are_packs_freed, PATIENCE, "the space of the old chunks", ignoring=OSError)
     coded(node, "copies")
     await_census(node, ratio=3, survives=2)
-    surely(node, "FILE.CREATE", "plain")
+    logged_bucket(node, "plain")
     surely(node, "FILE.COPY", "b/k", "plain/k")
     await_census(node, bytes=4 * MIB)
     coded(node, "log")
@@ -191,7 +191,7 @@ def test_a_bucket_is_converted_both_ways_and_a_copy_keeps_the_safer_code(cluster
 @pytest.mark.cluster(nodes=1)
 def test_impossible_codes_are_refused_and_quotas_count_the_bytes(node):
     assert "no such bucket" in asterias(node, "storage", "set", "b", "copies", code=CHECK_FAILED)
-    coded(node, "copies")
+    surely(node, "FILE.CREATE", "b")
     assert "needs 3 active nodes" in asterias(node, "storage", "set", "b", "2+1", code=REFUSED)
     for code in ("2+0", "13+1", "2+", "258+1", "fast"):
         assert "DATA+PARITY" in asterias(node, "storage", "set", "b", code, code=USAGE)

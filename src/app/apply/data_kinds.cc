@@ -345,7 +345,7 @@ Kind bucket_kind() {
         .name = "bucket",
         .fields =
             {{"versioning", Type::Text, "off", Use::Changeable, {"off", "enabled", "suspended"}},
-             {"code", Type::Text, "log"},
+             {"code", Type::Text, "copies"},
              {"policy", Type::Json, "{}"},
              {"public", Type::List}},
         .check = check_bucket,

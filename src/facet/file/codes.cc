@@ -13,7 +13,7 @@ FileOutcome<Nothing> set_code(Store& store, const SetCode& call) {
     if (!call.code.is_valid()) return refuse(Refusal::Invalid);
     StoredBucket* bucket = TRY(store.bucket(call.bucket));
     bucket->code = call.code;
-    if (!call.code.is_log() || store.get(key_of(Table::Codes))) renew_stamp_of_codes(store);
+    renew_stamp_of_codes(store);
     return Nothing();
 }
 
