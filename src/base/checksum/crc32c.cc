@@ -59,7 +59,10 @@ uint32_t crc32c(std::string_view data, uint32_t seed) {
     size_t n = data.size();
     for (; n >= 3 * kStripeBytes; p += 3 * kStripeBytes, n -= 3 * kStripeBytes) {
         uint64_t second = 0, third = 0;
+        // The stripes mislead the processor's own prefetching.
+        const char* const next = n >= 6 * kStripeBytes ? p + 3 * kStripeBytes : p;
         for (size_t i = 0; i < kStripeBytes; i += 8) {
+            __builtin_prefetch(next + 3 * i);
             crc = add_word(crc, p + i);
             second = add_word(second, p + kStripeBytes + i);
             third = add_word(third, p + 2 * kStripeBytes + i);

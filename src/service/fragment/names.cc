@@ -44,4 +44,15 @@ bool Name::matches(const Bytes& content) const {
     return content.size() == bytes && crc32c(content.view()) == fragment.checksum;
 }
 
+Bytes ToStore::head() const { return wire::Writer().bytes(members::encode(name)).take(); }
+
+Result<ToStore> ToStore::in(const Bytes& payload) {
+    wire::Reader reader(payload);
+    const Name name = TRY(message_in<Name>(reader.bytes()));
+    const Bytes content = reader.bytes();
+    if (!reader.ok() || content.size() != name.bytes || name.bytes > chunk::kStoredBytesMost)
+        return fail(Errc::InvalidArgument, "a fragment does not match its name");
+    return ToStore{name, content};
+}
+
 }  // namespace asterias::fragment

@@ -51,10 +51,13 @@ inline constexpr std::string_view kSweepCall = "fragment-sweep";    // Blobs -> 
 inline constexpr std::string_view kReportCall = "fragment-report";  // nothing -> NodeReport
 inline constexpr std::string_view kStatusCall = "fragment-status";  // 1 to count anew -> Status
 
+// The name and the content travel as two strings, so that the sender need not copy the content.
 struct ToStore {
     Name name{};
     Bytes content{};
-    WIRE_FIELDS(name, content)
+
+    Bytes head() const;
+    static Result<ToStore> in(const Bytes& payload);
 };
 struct ToLoad {
     Name name{};

@@ -15,7 +15,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     if (const auto stripe = members::decode<chunk::Stripe>(data);
         stripe && stripe->is_valid() != (chunk::stripe_in({}, seal_stripe({}, *stripe)) == stripe))
         std::abort();
-    if (const auto message = fragment::message_in<fragment::ToStore>(data)) {
+    if (const auto message = fragment::ToStore::in(data)) {
         const std::string path = message->name.path();
         if (!fragment::Name::of_file(message->name.folder(), path.substr(path.find('/') + 1), {}))
             std::abort();

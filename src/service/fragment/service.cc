@@ -34,7 +34,7 @@ Service::Service(node::ClusterServices& cluster, Registry& registry, Log log)
     : access_(cluster.access()),
       calls_(access_.scope(), kFragmentCallsMax),
       disks_(access_, log),
-      stripes_(access_, registry),
+      stripes_(access_, registry, std::bind_front(&Service::store, this)),
       keeper_(access_, disks_, stripes_, cluster.repairs().options()),
       mender_(cluster, stripes_) {
     calls_.add(kStoreCall, std::bind_front(&Service::answer_store, this));
@@ -71,11 +71,15 @@ port::Task<> Service::watch() {
 
 // --- for other nodes -----------------------------------------------------------------------------
 
+// The checksum of the frame has covered the way, and each read verifies that of the fragment.
 port::Task<Result<Bytes>> Service::answer_store(Bytes payload) {
-    const auto message = CO_TRY(message_in<ToStore>(payload));
-    if (message.name.fragment.node != access_.self() ||
-        message.name.bytes > chunk::kStoredBytesMost || !message.name.matches(message.content))
-        co_return fail(Errc::InvalidArgument, "a fragment does not match its name");
+    ToStore message = CO_TRY(ToStore::in(payload));
+    if (message.name.fragment.node != access_.self())
+        co_return fail(Errc::InvalidArgument, "a fragment belongs to another node");
+    co_return co_await store(std::move(message));
+}
+
+port::Task<Result<Bytes>> Service::store(ToStore message) {
     auto storing = disks_.store(message.name, message.content);
     if (MUTANT(fragment_acknowledged_early))
         access_.scope().spawn("fragment.store", without_result(std::move(storing)));

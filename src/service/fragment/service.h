@@ -46,6 +46,7 @@ private:
     Result<bool> may_have_stripes(GroupId group) const;
     port::Task<Result<Bytes>> chunk_for(Chunk chunk, Bytes stored);
     port::Task<Result<Bytes>> whole_value(GroupId group, Bytes key, Bytes value);
+    port::Task<Result<Bytes>> store(ToStore message);
     port::Task<Result<Bytes>> answer_store(Bytes payload);
     port::Task<Result<Bytes>> answer_load(Bytes payload);
     port::Task<Result<Bytes>> answer_find(Bytes payload);

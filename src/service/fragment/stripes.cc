@@ -25,16 +25,22 @@ bool is_reachable(node::ClusterAccess& access, NodeId node) {
             !first.replicas().suspects(node));
 }
 
+using Finish = std::function<void(Result<Bytes>)>;
+
+port::Task<> finish_with(port::Task<Result<Bytes>> task, Finish finish) {
+    finish(co_await std::move(task));
+}
+
 // A disk of this node may hang like that of another, so this call has a deadline too.
-port::Task<Result<Bytes>> call_self(node::ClusterAccess& access, rpc::CallBody body,
-                                    Duration within) {
+port::Task<Result<Bytes>> call_self(node::ClusterAccess& access,
+                                    std::function<void(const Finish&)> start, Duration within) {
     const auto answer = std::make_shared<port::OneShot<Result<Bytes>>>(access.shard());
     const auto finish = [answer](Result<Bytes> result) {
         if (!answer->is_set()) answer->set(std::move(result));
     };
     const auto timer = access.shard().timers().after(
         within, [finish] { finish(fail(Errc::Timeout, "a disk did not answer in time")); });
-    access.events().on_call(std::move(body), finish);
+    start(finish);
     auto result = co_await *answer;
     access.shard().timers().cancel(timer);
     co_return result;
@@ -43,17 +49,20 @@ port::Task<Result<Bytes>> call_self(node::ClusterAccess& access, rpc::CallBody b
 }  // namespace
 
 port::Task<Result<Bytes>> call_holder(node::ClusterAccess& access, NodeId node,
-                                      std::string_view call, Bytes payload, Duration within) {
+                                      std::string_view call, Bytes payload, Duration within,
+                                      Bytes appended) {
     if (access.closing()) co_return fail(Errc::Unavailable, "the node is stopping");
     if (access.catalogue()->has_removed(node))
         co_return fail(Errc::NotFound, "node " + to_string(node) + " was removed");
     if (!is_reachable(access, node))
         co_return fail(Errc::Unavailable, "node " + to_string(node) + " does not respond");
     const auto lane = call == kStoreCall || call == kLoadCall ? rpc::Lane::Bulk : rpc::Lane::Normal;
-    auto calling =
-        node == access.self()
-            ? call_self(access, {std::string(call), std::move(payload)}, within)
-            : access.first().link_calls().call(node, lane, call, std::move(payload), within);
+    const auto start = [&](const Finish& finish) {
+        access.events().on_call({std::string(call), payload}, finish);
+    };
+    auto calling = node == access.self() ? call_self(access, start, within)
+                                         : access.first().link_calls().call(
+                                               node, lane, call, payload, within, appended);
     co_return co_await std::move(calling);
 }
 
@@ -111,8 +120,9 @@ void Stripes::Turns::give_back() {
     waiting.pop_front();
 }
 
-Stripes::Stripes(node::ClusterAccess& access, Registry& registry)
+Stripes::Stripes(node::ClusterAccess& access, Registry& registry, Store store_here)
     : access_(access),
+      store_here_(std::move(store_here)),
       written_(registry.counter("asterias_file_striped_chunks_total",
                                 "Chunks that uploads through this node have stored as fragments.")),
       rebuilt_(
@@ -152,23 +162,37 @@ void Stripes::ask_for_sweep(const Blobs& blobs) {
 
 // --- writing -------------------------------------------------------------------------------------
 
+port::Task<Result<Bytes>> Stripes::store(ToStore message) {
+    const NodeId node = message.name.fragment.node;
+    const auto start = [&](const Finish& finish) {
+        access_.scope().spawn("fragment.store", finish_with(store_here_(message), finish));
+    };
+    auto storing =
+        node == access_.self() && !access_.closing()
+            ? call_self(access_, start, kStoreTime)
+            : call_holder(access_, node, kStoreCall, message.head(), kStoreTime, message.content);
+    co_return co_await std::move(storing);
+}
+
 port::Task<Result<chunk::Stripe>> Stripes::write(Chunk chunk, Bytes stored, chunk::Stripe stripe,
                                                  std::vector<NodeId> targets) {
     CO_TRY(co_await announce_use(access_, stripe.code.parity));
     stripe.bytes = static_cast<uint32_t>(stored.size());
     stripe.fragments.resize(targets.size());
     std::vector<port::Task<Result<Bytes>>> calls;
+    uint32_t checksum = 0;
     for (size_t i = 0; const Bytes& content : split(stored, stripe.code)) {
         const size_t position = i++;
         const NodeId node = targets[position];
         if (!node) continue;
+        if (stripe.code.data > 1 || calls.empty()) checksum = crc32c(content.view());
         // On the same node, a fragment keeps its name, so that its group need not be told.
-        if (chunk::Fragment& fragment = stripe.fragments[position]; fragment.node != node)
-            fragment = {node, stripe.generation, access_.shard().entropy().next(),
-                        crc32c(content.view())};
-        const ToStore message{chunk.name_of(stripe, position), content};
-        calls.push_back(call_holder(access_, node, kStoreCall,
-                                    members::encode(message, content.size() + 128), kStoreTime));
+        chunk::Fragment& fragment = stripe.fragments[position];
+        if (fragment.node != node)
+            fragment = {node, stripe.generation, access_.shard().entropy().next(), checksum};
+        if (fragment.checksum != checksum)
+            co_return fail(Errc::Corrupt, "a rebuilt fragment has another checksum");
+        calls.push_back(store({chunk.name_of(stripe, position), content}));
     }
     std::erase(targets, NodeId());
     const auto answers = co_await access_.run_all(std::move(calls));

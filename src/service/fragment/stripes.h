@@ -15,9 +15,11 @@ namespace asterias::fragment {
 
 inline constexpr Duration kGroupTime = seconds(5);  // for the answer of a group
 
-// Calls a node, which may be this one, over a connection that is already up.
+// Calls a node, which may be this one, over a connection that is already up. `appended` is as in
+// LinkCalls::call(), and only for other nodes.
 port::Task<Result<Bytes>> call_holder(node::ClusterAccess& access, NodeId node,
-                                      std::string_view call, Bytes payload, Duration within);
+                                      std::string_view call, Bytes payload, Duration within,
+                                      Bytes appended = {});
 // An error reply becomes the error Unavailable.
 port::Task<Result<execute::Outcome>> ask_group(node::ClusterAccess& access, GroupId group,
                                                kv::Command command);
@@ -41,7 +43,9 @@ port::Task<Result<>> announce_use(node::ClusterAccess& access, uint8_t parity);
 
 class Stripes {
 public:
-    Stripes(node::ClusterAccess& access, Registry& registry);
+    using Store = std::function<port::Task<Result<Bytes>>(ToStore)>;
+
+    Stripes(node::ClusterAccess& access, Registry& registry, Store store_here);
 
     // Stores a new chunk, and returns the reply of its group.
     port::Task<kv::Reply> put(kv::Command put, chunk::Code wanted);
@@ -74,6 +78,7 @@ private:
 
     port::Task<Result<kv::Reply>> place(kv::Command put, chunk::Code wanted);
     port::Task<Result<>> change(GroupId group, chunk::Row row, Plan plan, chunk::Code wanted);
+    port::Task<Result<Bytes>> store(ToStore message);
     // Writes the fragments that have a target, and returns the stripe that names them.
     port::Task<Result<chunk::Stripe>> write(Chunk chunk, Bytes stored, chunk::Stripe stripe,
                                             std::vector<NodeId> targets);
@@ -82,6 +87,7 @@ private:
     port::Task<Result<Bytes>> load(ToLoad wanted);
 
     node::ClusterAccess& access_;
+    const Store store_here_;
     Counter &written_, &rebuilt_;
     Turns writes_, reads_;
     std::map<NodeId, Instant> no_writes_until_, no_reads_until_;

@@ -686,11 +686,12 @@ bool Endpoint::send(NodeId to, Lane lane, FrameType type, const Bytes& frame) {
     return link != nullptr;
 }
 
-bool Endpoint::send(NodeId to, Lane lane, FrameType type, std::span<LinkedFrame> frames) {
+bool Endpoint::send(NodeId to, Lane lane, FrameType type, std::span<LinkedFrame> frames,
+                    uint64_t request) {
     Link* const link = link_for(to, lane, frames.size());
     if (!link) return false;
     for (LinkedFrame& frame : frames)
-        put(*link, type, frame.finish(header(type)));
+        put(*link, type, frame.finish(header(type, request)));
     return true;
 }
 

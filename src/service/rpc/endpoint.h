@@ -171,7 +171,8 @@ public:
     // False: no connection now, or its output is full; the frame is gone.
     bool send(NodeId to, Lane lane, FrameType type, const Bytes& frame);
     // All of them or none: no frame of a later send gets between or ahead of them.
-    bool send(NodeId to, Lane lane, FrameType type, std::span<LinkedFrame> frames);
+    bool send(NodeId to, Lane lane, FrameType type, std::span<LinkedFrame> frames,
+              uint64_t request = 0);
     // For an answer on the connection that a frame came in on. One that finds no room ends the
     // connection, so that whoever waits for it learns that it will not come.
     bool reply(LinkId link, FrameType type, const Bytes& frame) {

@@ -3,7 +3,7 @@
 namespace asterias::node {
 
 std::optional<rpc::Lane> LinkCalls::send(NodeId to, rpc::Lane lane, uint64_t request,
-                                         const rpc::CallBody& body) {
+                                         const rpc::CallBody& body, const Bytes& appended) {
     rpc::Endpoint& endpoint = context_.endpoint;
     if (context_.closing) return std::nullopt;
     // A relay exists only while the direct way fails.
@@ -11,15 +11,24 @@ std::optional<rpc::Lane> LinkCalls::send(NodeId to, rpc::Lane lane, uint64_t req
         lane = rpc::Lane::Relay;
     else if (lane == rpc::Lane::Bulk ? !endpoint.has_bulk_lane(to) : !endpoint.connected(to, lane))
         lane = rpc::Lane::Normal;
-    const Bytes frame = rpc::call_frame(endpoint.header(rpc::FrameType::Call, request), body);
-    if (!endpoint.send(to, lane, rpc::FrameType::Call, frame)) return std::nullopt;
+    rpc::LinkedFrame frame;
+    wire::Writer& out = frame.body().bytes(body.name);
+    if (appended.empty())
+        out.bytes(body.payload);
+    else
+        out.varint(body.payload.size() + wire::Writer().varint(appended.size()).size() +
+                   appended.size())
+            .raw(body.payload.view())
+            .bytes(appended);
+    if (!endpoint.send(to, lane, rpc::FrameType::Call, std::span(&frame, 1), request))
+        return std::nullopt;
     return lane;
 }
 
 port::Task<Result<Bytes>> LinkCalls::call(NodeId to, rpc::Lane lane, std::string_view name,
-                                          Bytes payload, Duration within) {
+                                          Bytes payload, Duration within, Bytes appended) {
     const uint64_t request = next_request_++;
-    const auto used = send(to, lane, request, {std::string(name), std::move(payload)});
+    const auto used = send(to, lane, request, {std::string(name), std::move(payload)}, appended);
     if (!used) co_return fail(Errc::Unavailable, "node " + to_string(to) + " is not connected");
     port::OneShot<Result<Bytes>> answer(context_.shard);
     pending_[request] = {to, *used, &answer};
@@ -32,7 +41,7 @@ port::Task<Result<Bytes>> LinkCalls::call(NodeId to, rpc::Lane lane, std::string
 }
 
 void LinkCalls::tell(NodeId to, rpc::Lane lane, std::string_view name, Bytes payload) {
-    send(to, lane, 0, {std::string(name), std::move(payload)});
+    send(to, lane, 0, {std::string(name), std::move(payload)}, {});
 }
 
 void LinkCalls::finish(uint64_t request, Result<Bytes> answer) {

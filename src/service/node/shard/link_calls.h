@@ -17,9 +17,11 @@ public:
     explicit LinkCalls(const ShardContext& context) : context_(context) {}
 
     // Uses another lane if `lane` is not connected. `name` has static lifetime. Errors: Unavailable
-    // (nothing was sent), Timeout, Closed, or what the node answered.
+    // (nothing was sent), Timeout, Closed, or what the node answered. Unless `appended` is empty,
+    // the other node gets it behind the payload, as wire::Writer::bytes() writes it. It is not
+    // copied.
     port::Task<Result<Bytes>> call(NodeId to, rpc::Lane lane, std::string_view name, Bytes payload,
-                                   Duration within);
+                                   Duration within, Bytes appended = {});
     // The same, without waiting for the answer.
     void tell(NodeId to, rpc::Lane lane, std::string_view name, Bytes payload);
 
@@ -34,7 +36,7 @@ private:
         port::OneShot<Result<Bytes>>* answer;
     };
     std::optional<rpc::Lane> send(NodeId to, rpc::Lane lane, uint64_t request,
-                                  const rpc::CallBody& body);
+                                  const rpc::CallBody& body, const Bytes& appended);
     void finish(uint64_t request, Result<Bytes> answer);
 
     const ShardContext& context_;
