@@ -5,6 +5,7 @@
 A binary that dies counts as one failed. Skipped cases count as neither, and are named.
 """
 import pathlib
+import re
 import xml.etree.ElementTree as ElementTree
 
 SLOWEST = 10
@@ -60,7 +61,8 @@ def count_ctest(junit: pathlib.Path, reports: pathlib.Path, tally: Tally) -> Non
         elif ran_well:
             tally.passed += 1
         else:
-            tally.failed(name)
+            begun = re.findall(r"^\[ RUN +\] (\S+)", test.findtext("system-out", ""), re.M)
+            tally.failed(f"{name} (in {begun[-1]})" if begun else name)
 
 
 def count_pytest(junit: pathlib.Path, tally: Tally) -> None:

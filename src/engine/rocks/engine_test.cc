@@ -63,7 +63,8 @@ TEST(Rocks, a_crash_amid_concurrent_writers_leaves_a_prefix_in_seq_order) {
         std::vector<std::thread> threads;
         for (int w = 0; w < kWriters; ++w) {
             threads.emplace_back([&, w] {
-                for (int i = 0; !stop && i < 20'000; ++i) {
+                // Refused writes do not count, or a slow flush would leave too few to wait for.
+                for (int i = 0; !stop && written[w].size() < 20'000; ++i) {
                     const std::string key = std::to_string(w) + "/" + std::to_string(i);
                     EngineBatch batch = put(key, std::string(100, 'v'));
                     batch.put(b(key + "+"), b("second"));
