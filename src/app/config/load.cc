@@ -23,6 +23,19 @@ std::optional<std::string> text_of(const toml::node& value) {
     return std::nullopt;
 }
 
+// A setting whose entries are separated by commas also takes them as an array.
+std::optional<std::string> text_for(const Row& row, const toml::node& value) {
+    const auto* array = value.as_array();
+    if (!array || !std::string_view(row.what).contains("by commas")) return text_of(value);
+    std::string all;
+    for (const toml::node& entry : *array) {
+        const auto text = text_of(entry);
+        if (!text) return std::nullopt;
+        all.append(all.empty() ? "" : ",").append(*text);
+    }
+    return all;
+}
+
 class Loader {
 public:
     explicit Loader(const Said& said) : said_(said) { loaded_.origins.resize(rows().size()); }
@@ -154,7 +167,7 @@ private:
         if (name == kUsers) return read_users(value, line);
         const Row* row = find_row(name);
         if (!row) return unknown(name, line);
-        const auto text = text_of(value);
+        const auto text = text_for(*row, value);
         const auto done = text ? set(*row, loaded_.settings, *text)
                                : fail(Errc::InvalidArgument, "takes " + range_of(*row));
         if (!done) {
@@ -316,7 +329,8 @@ std::string document() {
         "This page lists the settings of a node. You can give each setting as a key in the TOML\n"
         "file that `asterias serve --config FILE` reads (`resp-port`), as a flag (`--resp-port`)\n"
         "or as an environment variable (`ASTERIAS_RESP_PORT`). A flag overrides the environment,\n"
-        "the environment overrides the file, and the file overrides the default.\n"
+        "the environment overrides the file, and the file overrides the default. In the file, a\n"
+        "list that is separated by commas can also be an array.\n"
         "`asterias config --markdown` prints this page.\n"
         "\n"
         "- `asterias config set NAME VALUE` stores a value in the cluster, where it replaces the\n"

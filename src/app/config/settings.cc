@@ -10,6 +10,7 @@
 #include "app/config/networks.h"
 #include "base/ascii.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "base/units/units.h"
 #include "edge/proxy/ingress/listeners.h"
 #include "edge/shared/feed/notifications.h"
@@ -72,17 +73,22 @@ Result<std::string> checked_networks(std::string_view text) {
 }
 
 Result<std::string> checked_disks(std::string_view text) {
-    std::string all;
+    std::vector<std::string> all;
     for (const std::string_view part : wire::split(text, ",")) {
-        std::string_view path = wire::strip(part);
-        while (path.ends_with('/'))
-            path.remove_suffix(1);
-        if (!path.starts_with('/'))
+        const std::string_view given = wire::strip(part);
+        if (given.empty()) continue;
+        for (const char* separator : {" /", "\t/", "\n/", ";/", ":/"})
+            if (given.contains(separator))
+                return fail(Errc::InvalidArgument, "takes paths that are separated by commas");
+        std::string path;
+        for (const std::string_view name : wire::split(given, "/"))
+            if (!name.empty() && name != ".") path.append("/").append(name);
+        if (!given.starts_with('/') || path.empty())
             return fail(Errc::InvalidArgument,
                         "takes absolute paths, such as /mnt/a/asterias,/mnt/b/asterias");
-        all.append(all.empty() ? "" : ",").append(path);
+        if (std::ranges::count(all, path) == 0) all.push_back(std::move(path));
     }
-    return all;
+    return join_text(all, ",");
 }
 
 Result<std::string> checked_listeners(std::string_view text) {
