@@ -195,6 +195,32 @@ def test_an_old_copy_or_a_new_directory_leaves_the_packs_alone(start_cluster: St
     expect_records(node, records)
 
 
+def test_a_copy_from_the_last_run_leaves_the_packs_alone(start_cluster: Start) -> None:
+    cluster = start_cluster(with_disks(new_cluster(1), "a"))
+    (node,) = cluster.nodes
+    produce(node, 10)
+    poll(lambda: packs_on(node, "a"), PATIENCE, "a moved pack")
+    node.stop()
+    shutil.copytree(node.data, disk(node, "old"))
+    (stamp,) = disk(node, "a").glob("packs-*/stamp")
+    node.carry_on()
+
+    def has_newer_stamp() -> bool:
+        return stamp.read_bytes() != earlier
+
+    for _ in range(2):  # the copy may know the next stamp
+        earlier = stamp.read_bytes()
+        produce(node, 10)
+        poll(has_newer_stamp, PATIENCE, "a newer stamp")
+    node.kill()
+    packs = set(packs_on(node, "a"))
+    shutil.rmtree(node.data)
+    os.rename(disk(node, "old"), node.data)
+    cluster.revive(node)
+    await_why(node, CHECK_FAILED, "another copy of the data directory")
+    assert set(packs_on(node, "a")) == packs
+
+
 @pytest.mark.soak("disks")
 def test_a_disk_that_hangs_and_a_bad_sector_stop_no_drain(start_cluster: Start) -> None:
     """A disk with topics hangs, and another one is drained with a bad sector (1 min)."""

@@ -1,12 +1,14 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "base/big_endian.h"
 #include "engine/rocks/packs/mover_internal.h"
 
 namespace asterias::engine::packs {
 namespace {
 
-constexpr Duration kHomePause = milliseconds(100), kProbePause = seconds(1);
+constexpr Duration kHomePause = milliseconds(100), kProbePause = seconds(1),
+                   kStampPause = seconds(5);
 constexpr Duration kListingPause = seconds(60), kRestAfterError = seconds(60);
 constexpr uint64_t kNumbersAhead = 1024;
 constexpr size_t kStampsKept = 1000;
@@ -22,7 +24,7 @@ Mover::Mover(Store& store, std::function<void(uint64_t)> rescue)
       places_(store.files.places),
       rescue_(std::move(rescue)),
       may_write_(store.options.pause > Duration::zero()),
-      stamp_(random_name()),
+      run_(random_name()),
       record_(store.disks_at_opening()),
       home_(places_.home.path, places_.home) {
     std::unique_lock lock(mutex_);
@@ -80,6 +82,18 @@ void Mover::run_home() {
     }
 }
 
+std::string Mover::own_stamp() const {
+    const bool has_one = !record_.stamps.empty() && record_.stamps.back().starts_with(run_);
+    return has_one ? record_.stamps.back() : "";
+}
+
+// The record has the last stamp of each run, which stands for the earlier ones too.
+bool Mover::knows(const std::string& stamp) const {
+    return std::ranges::any_of(record_.stamps, [&](const std::string& last) {
+        return stamp.starts_with(last.substr(0, run_.size())) && stamp <= last;
+    });
+}
+
 void Mover::keep_record() {
     port::Engine& tables = store_.tables.engine;
     if (written_ && tables.durable() < written_->first) return;
@@ -101,22 +115,30 @@ void Mover::keep_record() {
             start_drive(path);
     for (const Drive& drive : drives_)
         paths.insert(drive.path);
-    const bool has_stamp = !record_.stamps.empty() && record_.stamps.back() == stamp_;
+    const bool has_stamp = !own_stamp().empty();
+    const bool is_stamp_due = !has_stamp || (has_moved_ && Clock::now() >= next_stamp_);
     const uint64_t last_pack = store_.last_pack();
-    if (!may_write_ || (has_stamp && std::ranges::equal(paths, record_.paths) &&
+    if (!may_write_ || (!is_stamp_due && std::ranges::equal(paths, record_.paths) &&
                         last_pack + kNumbersAhead / 2 <= record_.last_pack))
         return;
     DiskRecord next{record_.name.empty() ? random_name() : record_.name,
                     last_pack + kNumbersAhead,
                     {paths.begin(), paths.end()},
                     record_.stamps};
+    const bool had_moved = std::exchange(has_moved_, false);
     lock.unlock();
-    if (!has_stamp) next.stamps.push_back(stamp_);
+    if (has_stamp) next.stamps.pop_back();
+    next.stamps.push_back(run_ + to_hex(big_endian(++stamps_made_)));
+    if (had_moved) next_stamp_ = Clock::now() + kStampPause;
     if (next.stamps.size() > kStampsKept) next.stamps.erase(next.stamps.begin());
     port::EngineBatch row;
     row.put(Bytes::literal(kDisksKey), members::encode(next));
     const auto seq = tables.write(row);
-    if (!seq) return;
+    if (!seq) {
+        lock.lock();
+        has_moved_ |= had_moved;
+        return;
+    }
     written_.emplace(*seq, std::move(next));
     tables.request_flush();
 }
@@ -193,13 +215,14 @@ void Mover::watch(Drive& drive) {
 
 Result<void> Mover::examine(Drive& drive) {
     std::unique_lock lock(mutex_);
-    const bool may_stamp = std::ranges::count(record_.stamps, stamp_) > 0;
+    const std::string stamp = own_stamp();
+    const bool may_stamp = !stamp.empty();
     const bool creates = may_stamp && is_listed(drive);
     lock.unlock();
     const Folder::Probe probe = TRY(drive.folder.probe(creates));
     lock.lock();
     // The tables of an older copy would take the newer packs for garbage.
-    if (!probe.stamp.empty() && std::ranges::count(record_.stamps, probe.stamp) == 0)
+    if (!probe.stamp.empty() && !knows(probe.stamp))
         return fail(Errc::Conflict,
                     "another copy of the data directory has used it. Start the node on that copy, "
                     "or delete " +
@@ -209,16 +232,16 @@ Result<void> Mover::examine(Drive& drive) {
     lock.unlock();
     if (is_new || Clock::now() >= drive.next_listing) TRY(list(drive));
     if (!may_stamp) drive.next_probe = {};
-    if (!may_stamp || (probe.stamp == stamp_ && !drive.error)) return {};
+    if (!may_stamp || (probe.stamp == stamp && !drive.error)) return {};
     if (Clock::now() < drive.next_write && !(is_new && probe.stamp.empty())) return {};
     // A disk that has failed must prove that it takes writes.
-    const Result<void> stamped = drive.folder.stamp(stamp_);
+    const Result<void> stamped = drive.folder.stamp(stamp);
     if (!stamped && stamped.error().code != Errc::NoSpace) {
         note_error(drive, stamped.error());
         return {};
     }
     lock.lock();
-    if (stamped) drive.probe.stamp = stamp_;
+    if (stamped) drive.probe.stamp = stamp;
     drive.error.reset();
     return {};
 }
@@ -283,7 +306,8 @@ uint64_t Mover::room_on(const Drive& drive) const {
     const port::Space& space = drive.probe.space;
     const bool is_home = &drive == &home_;
     if (!may_write_ || !drive.is_readable || drive.has_ended) return 0;
-    if (!is_home && (drive.error || !is_listed(drive) || drive.probe.stamp != stamp_)) return 0;
+    if (!is_home && (drive.error || !is_listed(drive) || !drive.probe.stamp.starts_with(run_)))
+        return 0;
     const uint64_t left = is_home ? kReservesOfCopies * store_.options.reserve_bytes
                                   : port::default_reserve(space.total) * 3 / 2;
     return space.available - std::min(space.available, std::max(left, store_.options.pack_bytes));
@@ -348,6 +372,7 @@ bool Mover::move_to(Drive& drive) {
             note_error(drive, bytes.error());
     }
     lock.lock();
+    has_moved_ |= bytes.has_value();
     if (is_unreadable)
         taken_[move->pack] = Clock::now() + kRestAfterError;
     else

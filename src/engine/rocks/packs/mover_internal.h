@@ -65,6 +65,9 @@ private:
 
     // These require the lock.
     void start_drive(const std::string& path);
+    // Returns the newest durable stamp of this run, or an empty text.
+    std::string own_stamp() const;
+    bool knows(const std::string& stamp) const;
     bool is_listed(const Drive& drive) const { return !listed_ || listed_->contains(drive.path); }
     uint64_t room_on(const Drive& drive) const;
     bool has_room() const;
@@ -74,15 +77,18 @@ private:
     Store& store_;
     Places& places_;
     const std::function<void(uint64_t)> rescue_;
-    const bool may_write_;  // false while the operator salvages data
-    const std::string stamp_;
+    const bool may_write_;   // false while the operator salvages data
+    const std::string run_;  // begins each stamp of this run
     std::atomic<bool> is_stopping_{false};
     // The record that is not durable yet. Only the home's thread uses it.
     std::optional<std::pair<port::EngineSeq, DiskRecord>> written_;
+    uint64_t stamps_made_ = 0;
+    Clock::time_point next_stamp_;
 
     std::mutex mutex_;  // never held during a call of the file system
     std::condition_variable examined_;
     DiskRecord record_;
+    bool has_moved_ = false;  // a pack, since the last stamp was made
     std::optional<std::set<std::string>> listed_;
     std::vector<uint64_t> closed_;                 // packs at home
     std::map<uint64_t, Clock::time_point> taken_;  // packs that no other move takes until then
