@@ -16,10 +16,12 @@ public:
     Task<Result<>> store(std::string path, Bytes content) override {
         const std::string aside = whole(path) + std::string(kUnfinished);
         std::ignore = co_await disk_.remove(aside);
-        const auto file = CO_TRY(co_await disk_.open(aside, OpenMode::Create));
-        std::vector<Bytes> pieces{std::move(content)};
-        CO_TRY(co_await file->write(0, std::move(pieces), Durability::Synced));
+        CO_TRY(co_await write(aside, std::move(content)));
         CO_TRY(co_await disk_.rename(aside, whole(path)));
+        co_return co_await disk_.sync_directory(parent_of(path));
+    }
+    Task<Result<>> create(std::string path, Bytes content) override {
+        CO_TRY(co_await write(whole(path), std::move(content)));
         co_return co_await disk_.sync_directory(parent_of(path));
     }
     Task<Result<Bytes>> load(std::string path, size_t bytes) override {
@@ -50,6 +52,12 @@ public:
     Task<Result<Space>> space() override { return disk_.space(root_); }
 
 private:
+    Task<Result<>> write(std::string path, Bytes content) {
+        const auto file = CO_TRY(co_await disk_.open(path, OpenMode::Create));
+        std::vector<Bytes> pieces{std::move(content)};
+        CO_TRY(co_await file->write(0, std::move(pieces), Durability::Synced));
+        co_return Result<>();
+    }
     std::string whole(const std::string& path) const { return root_ + "/" + path; }
     std::string parent_of(const std::string& path) const {
         return whole(path).substr(0, whole(path).rfind('/'));

@@ -20,6 +20,9 @@ public:
     // Creates or replaces a file, atomically and durably. Zeros may follow the content. Requires:
     // no other store() of that path is under way.
     virtual Task<Result<>> store(std::string path, Bytes content) = 0;
+    // Like store(), with half the syncs, but a crash may leave a part of the content under the
+    // path. Requires: the file does not exist.
+    virtual Task<Result<>> create(std::string path, Bytes content) = 0;
     // Returns up to that many first bytes of a file.
     virtual Task<Result<Bytes>> load(std::string path, size_t bytes) = 0;
     // Returns those of the paths that exist.

@@ -3,7 +3,6 @@ switch of sites, and their fragments go when they are deleted."""
 import os
 import pathlib
 import shutil
-import signal
 
 import _disk
 import pytest
@@ -11,6 +10,20 @@ from _background import beside, counts_until
 from _backup import done, resp
 from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, finished, told
 from _cluster import Cluster, kill_together
+from _fragments import (
+    await_census,
+    await_finding,
+    await_fragments,
+    coded,
+    disk,
+    expect_files,
+    findings,
+    fragments,
+    number_of,
+    set_disks,
+    upload,
+    with_disks,
+)
 from _locks import code_of, fields, surely
 from _packs import logged_bucket, packs_of
 from _released import FOLDER, Released
@@ -18,76 +31,9 @@ from _s3 import client, content
 from _sandbox import put_on_volumes
 from _sites import Standby, await_copy, site
 from _tap import PATIENCE, poll
+from _usage import MIB
 
 pytestmark = pytest.mark.long
-MIB = 2**20
-
-
-def disk(node, name):
-    return pathlib.Path(f"{node.data}-{name}")
-
-
-def set_disks(node, names):
-    for name in names:
-        disk(node, name).mkdir(exist_ok=True)
-    paths = ",".join(str(disk(node, name)) for name in names)
-    pathlib.Path(f"{node.data}.toml").write_text(f'disks = "{paths}"\n')
-    if node.alive():
-        node.process.send_signal(signal.SIGHUP)
-
-
-def with_disks(cluster):
-    for node in cluster.nodes:
-        set_disks(node, "ab")
-        node.options = [*node.options, "--config", f"{node.data}.toml"]
-    return cluster
-
-
-def fragments(*roots):
-    return [one for root in roots for one in pathlib.Path(root).glob("**/fragments-*/*.*/*-*")]
-
-
-def coded(node, code="2+1", bucket="b"):
-    surely(node, "FILE.CREATE", bucket)
-    return asterias(node, "storage", "set", bucket, code)
-
-
-def upload(node, *names, size=4 * MIB):
-    files = {f"b/{name}": os.urandom(size) for name in names}
-    for path, data in files.items():
-        assert isinstance(reply := surely(node, "FILE.PUT", path, data), list), reply
-    return files
-
-
-def expect_files(node, files):
-    assert [path for path, data in files.items() if surely(node, "FILE.GET", path) != data] == []
-
-
-def await_census(node, **wanted):
-    """Waits until no work is left, and the census has these figures."""
-
-    def is_reached():
-        status = told(node, "storage", "status")
-        census = status["census"]
-        census["ratio"] = round(census["stored_bytes"] / max(census["bytes"], 1), 2)
-        is_calm = status["current"] and not status["converting"] and not census["bytes_left"]
-        seen[:] = [wanted, status]
-        return is_calm and census | wanted == census and status
-
-    seen: list[object] = []  # for the message of a failure
-    return poll(is_reached, PATIENCE, seen, ignoring=AssertionError)
-
-
-def await_finding(node, code):
-    poll(lambda: code.encode() in finished(node, "why", "--json").stdout, PATIENCE, code)
-
-
-def await_fragments(root, count):
-    poll(lambda: len(fragments(root)) == count, PATIENCE, f"{count} fragments", ignoring=OSError)
-
-
-def number_of(node):
-    return poll(node.status, PATIENCE, "the status")["node"]
 
 
 def test_uploads_and_reads_go_on_without_a_node_and_deleted_fragments_go(start_cluster, tmp_path):
@@ -105,8 +51,13 @@ def test_uploads_and_reads_go_on_without_a_node_and_deleted_fragments_go(start_c
     assert not any(b"plainplain" in path.read_bytes() for path in fragments(cluster.directory))
     assert sum(pack.stat().st_size for pack in packs_of(first)) < MIB
 
+    lost = number_of(third)
     third.kill()
     await_finding(first, "files-degraded")
+    (finding,) = (one for one in findings(first) if one["code"] == "files-degraded")
+    assert not finding.get("node") and f"on node {lost}," in finding["what"]
+    disks = told(first, "storage", "status")["disks"]
+    assert [one["node"] for one in disks if one["state"] == "down"] == [lost]
     expect_files(first, files)
     for name in ("whole", "secret"):
         for at in (0, MIB // 2 - 5, 700_000, MIB - 30_000):
@@ -195,6 +146,8 @@ def test_impossible_codes_are_refused_and_quotas_count_the_bytes(node):
     assert "needs 3 active nodes" in asterias(node, "storage", "set", "b", "2+1", code=REFUSED)
     for code in ("2+0", "13+1", "2+", "258+1", "fast"):
         assert "DATA+PARITY" in asterias(node, "storage", "set", "b", code, code=USAGE)
+    for bucket in "b/", "s3://b":
+        assert "The bucket b has" in asterias(node, "storage", "set", bucket, "copies")
     upload(node, "first", size=8 * MIB)
     asterias(node, "keyspace", "set", "@files", "--bytes-max", 10 * MIB)
     assert code_of(surely(node, "FILE.PUT", "b/second", bytes(8 * MIB))) == "OOM"
@@ -226,8 +179,13 @@ def test_verify_reads_the_fragments(cluster, node):
     assert len(copies) == 3
     good = copies[0].read_bytes()
     copies[0].write_bytes(good[::-1])
-    asterias(node, "verify", "@files")
-    poll(lambda: copies[0].read_bytes() == good, PATIENCE, "the rebuilt fragment")
+    report = finished(node, "verify", "@files", "--report-only")
+    assert report.returncode == CHECK_FAILED and b"1 fragment on node" in report.stdout
+    await_census(node, survives=2)
+    assert copies[0].read_bytes() != good
+    assert "mended: the content of 1 fragment" in asterias(node, "verify", "@files")
+    assert copies[0].read_bytes() == good
+    asterias(node, "why")
     for path in copies:
         path.write_bytes(good[::-1])
     assert b"b/k" in finished(node, "verify", "@files").stdout

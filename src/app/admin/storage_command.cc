@@ -19,7 +19,10 @@ AdminReply answer_storage(const AdminTarget& target, const Arguments&) {
 }
 
 AdminReply answer_storage_set(const AdminTarget& target, const Arguments& arguments) {
-    const std::string bucket = CO_TRY(arguments.required("bucket"));
+    std::string bucket = CO_TRY(arguments.required("bucket"));
+    if (constexpr std::string_view kScheme = "s3://"; bucket.starts_with(kScheme))
+        bucket.erase(0, kScheme.size());
+    if (bucket.ends_with('/')) bucket.pop_back();
     const std::string code = CO_TRY(arguments.required("code"));
     const std::string note = CO_TRY(co_await fragment::set_code(target.access, bucket, code));
     co_return json::Object().add("bucket", bucket).add("code", code).add("note", note);
@@ -30,8 +33,11 @@ std::string census_text(const fragment::Status& status) {
     std::string text;
     if (census.survives)
         text += "Fragments hold " + size_text(census.bytes) + " of files in " +
-                size_text(census.stored_bytes) + ". These files survive " +
+                size_text(census.stored_bytes) +
+                (census.unreadable_bytes ? ". The readable ones" : ". These files") + " survive " +
                 fragment::survival_text(*census.survives) + ".\n";
+    if (!census.lacking_nodes.empty())
+        text += "Fragments are missing on " + fragment::nodes_text(census.lacking_nodes) + ".\n";
     if (census.bytes_left > 0)
         text += size_text(census.bytes_left) + " are still to be rebuilt or moved, in about " +
                 std::to_string(status.seconds_left) + " s.\n";
@@ -54,10 +60,12 @@ void print_storage(const json::Value& reply, const Arguments&) {
         buckets.push_back({name, code});
     std::vector<std::vector<std::string>> disks{{"node", "disk", "state", "size", "free"}};
     for (const fragment::DiskReport& disk : status.disks)
-        disks.push_back({std::to_string(disk.node), disk.path, disk.state,
-                         size_text(disk.total_bytes), size_text(disk.available_bytes)});
-    std::string text =
-        status.buckets.empty() ? "All buckets have the code log.\n" : table_text(buckets);
+        if (disk.path.empty())
+            disks.push_back({std::to_string(disk.node), "-", disk.state, "-", "-"});
+        else
+            disks.push_back({std::to_string(disk.node), disk.path, disk.state,
+                             size_text(disk.total_bytes), size_text(disk.available_bytes)});
+    std::string text = status.buckets.empty() ? "No bucket has a code.\n" : table_text(buckets);
     if (!status.disks.empty()) text += "\n" + table_text(disks) + "\n";
     std::fputs((text + census_text(status)).c_str(), stdout);
 }

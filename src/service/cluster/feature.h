@@ -43,7 +43,11 @@ struct Findings {
 struct ContentFault {
     std::string what, next;  // the problem and the advice, which every user may see in `why`
     std::string details;     // `asterias verify` appends this text to `what`
+    bool is_mended = false;  // the check has repaired it
 };
+
+// Scrub is the regular check. The others are `asterias verify` with and without --report-only.
+enum class CheckKind : uint8_t { Scrub, Report, Repair };
 
 // Only `facet` and `find` are required.
 struct Feature {
@@ -62,9 +66,8 @@ struct Feature {
 
     // `asterias verify` and the scrub call `verify` once all replicas prove to have the same data.
     // `asterias why` then shows a fault under the code `fault`, until a later run finds none.
-    // `is_ordered` is false for the scrub.
     port::Task<Result<std::optional<ContentFault>>> (*verify)(ClusterAccess&, ComparePace,
-                                                              bool is_ordered) = nullptr;
+                                                              CheckKind) = nullptr;
     FindingCode fault = FindingCode::DamageNotRepaired;
 
     // Names the records or files to which these elements belong, whose values no replica can read.

@@ -13,6 +13,7 @@
 #include "facet/file/versions.h"
 #include "service/cluster/access.h"
 #include "service/cluster/feature.h"
+#include "service/fragment/check.h"
 #include "service/fragment/status.h"
 #include "wire/members.h"
 
@@ -269,18 +270,34 @@ port::Task<Result<std::set<uint64_t>>> find_unreadable_blobs(ClusterAccess& acce
     }
 }
 
+std::optional<ContentFault> fault_of(const fragment::Damage& damage) {
+    if (damage.fragments == 0) return std::nullopt;
+    const std::string amount = std::to_string(damage.fragments) +
+                               (damage.fragments == 1 ? " fragment on " : " fragments on ") +
+                               fragment::nodes_text({damage.nodes.begin(), damage.nodes.end()});
+    const bool is_mended = damage.rebuilt == damage.fragments;
+    return ContentFault{
+        "the content of " + amount + (is_mended ? " was" : " is") + " damaged or missing",
+        "All files can still be read. Run asterias verify @files, which rebuilds the fragments. If "
+        "that fails, asterias storage status says why.",
+        "", is_mended};
+}
+
 // Reads the manifest of each version and the sizes of its chunks. A file that is replaced or
 // deleted meanwhile does not count. `access` outlives the task.
 // Errors: Unavailable, Cancelled (`pace` has ended), Closed.
 port::Task<Result<std::optional<ContentFault>>> find_broken_files(ClusterAccess& access,
                                                                   ComparePace pace,
-                                                                  bool is_ordered) {
+                                                                  CheckKind kind) {
     // Each node scrubs its fragments by itself.
-    if (is_ordered) CO_TRY(co_await fragment::read_all(access, pace));
+    fragment::Damage damage;
+    if (kind != CheckKind::Scrub)
+        damage = CO_TRY(co_await fragment::read_all(access, pace, kind == CheckKind::Repair));
     auto unreadable = CO_TRY(co_await find_unreadable_blobs(access, pace));
+    unreadable.merge(damage.lost_blobs);
     FileCheck check(access, std::move(pace), std::move(unreadable));
     const Result<> checked = co_await check.run();
-    if (checked) co_return check.fault();
+    if (checked) co_return check.fault().or_else([&damage] { return fault_of(damage); });
     co_return fail(checked.error().code,
                    "the chunks of the files could not be checked: " + checked.error().context);
 }

@@ -164,29 +164,41 @@ port::Task<> Keeper::free_released() {
 
 port::Task<> Keeper::run_drains() {
     for (; !access_.closing(); co_await access_.pause(seconds(1)))
-        for (const DiskPtr& disk : disks_.working()) {
-            if (disk->is_listed || disk->writes > 0) continue;
-            const auto found = co_await drain(disk);
-            if (found == size_t{0} && disk->writes == 0) disks_.forget(disk);
+        for (const DiskPtr& disk : disks_.to_drain()) {
+            if (disk->writes > 0) continue;
+            const bool has_failed = !disk->works();
+            const auto found = co_await drain(disk, has_failed);
+            if (found && has_failed) {
+                disk->is_copied = true;
+                disks_.note_loss();
+            } else if (found == size_t{0} && disk->writes == 0) {
+                disks_.forget(disk);
+            }
         }
 }
 
-// Returns the number of fragments that the disk had.
-port::Task<Result<size_t>> Keeper::drain(DiskPtr disk) {
+// Returns the number of fragments that the disk had. A disk that has failed keeps its files.
+port::Task<Result<size_t>> Keeper::drain(DiskPtr disk, bool has_failed) {
     size_t found = 0;
     const auto folders = CO_TRY(co_await disks_.folders_on(disk));
     for (const Folder& folder : folders) {
         const auto names = CO_TRY(co_await disks_.names_in(disk, folder));
         found += names.size();
-        for (const Name& name : names) {
-            if (disk->is_listed || access_.closing()) co_return found;
-            const auto content = co_await disks_.load_from(disk, name);
-            if (!content) {
-                note_missing(name);
+        Bytes is_elsewhere;
+        if (has_failed) is_elsewhere = CO_TRY(co_await disks_.find(names));
+        for (size_t i = 0; i < names.size(); ++i) {
+            if (disk->works() == has_failed || (disk->is_listed && !has_failed) ||
+                access_.closing())
+                co_return fail(Errc::Cancelled, "the disk has changed");
+            if (has_failed && is_elsewhere[i] == 1) continue;
+            const auto content = co_await disks_.load_from(disk, names[i]);
+            if (!content && content.error().code == Errc::NotFound) {
+                note_missing(names[i]);
                 continue;
             }
-            CO_TRY(co_await disks_.store(name, *content, disk));
-            CO_TRY(co_await disks_.remove(disk, std::vector(1, name)));
+            const ToStore copy{names[i], CO_TRY(content)};
+            CO_TRY(co_await disks_.store(copy, disk));
+            if (!has_failed) CO_TRY(co_await disks_.remove(disk, std::vector(1, names[i])));
         }
         if (!names.empty()) schedule(folder, {access_.now()});
     }

@@ -51,7 +51,7 @@ private:
     port::Task<> withdraw_offer(Name name);
     port::Task<> free_released();
     port::Task<> run_drains();
-    port::Task<Result<size_t>> drain(DiskPtr disk);
+    port::Task<Result<size_t>> drain(DiskPtr disk, bool has_failed);
     port::Task<> run_scrubs();
     port::Task<Result<>> scrub(DiskPtr disk);
     port::Task<> rebuild_missing();

@@ -14,8 +14,28 @@ constexpr Duration kLookInterval = seconds(1), kReportTime = seconds(3), kFindTi
 constexpr int kRestPerWork = 19;
 constexpr size_t kJobsAtOnce = 8, kBlobsNamed = 100;
 
-void count_stripe(const chunk::Row& row, const Plan& plan, Census& census) {
+bool keeps_stripe(const chunk::Row& row, const Plan& plan) {
+    return plan.step == Plan::Step::Rebuild &&
+           std::ranges::equal(plan.targets, row.stripe.value().fragments,
+                              [](NodeId target, const chunk::Fragment& old) {
+                                  return !target || target == old.node;
+                              });
+}
+
+}  // namespace
+
+void Mender::Tally::add(const Job& job) {
+    const chunk::Row& row = job.row;
+    const Plan& plan = job.plan;
     const chunk::Stripe& stripe = row.stripe.value();
+    parity = std::min(parity, stripe.code.parity);
+    auto& lacking = census.lacking_nodes;
+    for (size_t i = 0; i < stripe.fragments.size(); ++i) {
+        const NodeId node = stripe.fragments[i].node;
+        named.insert(node);
+        if (!job.is_there[i] && !std::ranges::binary_search(lacking, node.value))
+            lacking.insert(std::ranges::lower_bound(lacking, node.value), node.value);
+    }
     census.bytes += row.bytes;
     census.stored_bytes += stripe.fragment_bytes() * stripe.code.width();
     if (plan.step != Plan::Step::None) census.bytes_left += row.bytes;
@@ -29,16 +49,6 @@ void count_stripe(const chunk::Row& row, const Plan& plan, Census& census) {
     if (blobs.size() < kBlobsNamed && std::ranges::count(blobs, row.place.blob) == 0)
         blobs.push_back(row.place.blob);
 }
-
-bool keeps_stripe(const chunk::Row& row, const Plan& plan) {
-    return plan.step == Plan::Step::Rebuild &&
-           std::ranges::equal(plan.targets, row.stripe.value().fragments,
-                              [](NodeId target, const chunk::Fragment& old) {
-                                  return !target || target == old.node;
-                              });
-}
-
-}  // namespace
 
 Mender::Mender(node::ClusterServices& cluster, Stripes& stripes)
     : cluster_(cluster), access_(cluster.access()), stripes_(stripes) {}
@@ -102,6 +112,7 @@ port::Task<Mender::Sight> Mender::look() {
             const Instant since = down_since_.try_emplace(holder.node, sight.at).first->second;
             const bool is_lost = patience != Duration() && sight.at > since + patience;
             holder.presence = is_lost ? Holder::Presence::Lost : Holder::Presence::Down;
+            sight.disks.push_back({holder.node.value, "", "down"});
         }
         holder.accepts &= report.has_room;
         sight.nodes += " " + to_string(holder.node) + "UDL"[std::to_underlying(holder.presence)] +
@@ -162,12 +173,8 @@ port::Task<Result<Mender::Tally>> Mender::pass(bool acts) {
             std::erase_if(page.items, [](const chunk::Row& row) { return !row.stripe; });
             auto jobs =
                 CO_TRY(co_await plan(keyspace.group(), std::move(page.items), std::nullopt));
-            for (const Job& job : jobs) {
-                count_stripe(job.row, job.plan, tally.census);
-                tally.parity = std::min(tally.parity, job.row.stripe.value().code.parity);
-                for (const chunk::Fragment& fragment : job.row.stripe.value().fragments)
-                    tally.named.insert(fragment.node);
-            }
+            for (const Job& job : jobs)
+                tally.add(job);
             if (acts) std::ignore = co_await act(keyspace.group(), std::move(jobs));
         }
     }
@@ -205,7 +212,7 @@ port::Task<Result<std::vector<Mender::Job>>> Mender::plan(GroupId group,
         for (size_t i = 0; i < is_there.size(); ++i)
             is_there[i] = found.contains(stripe.fragments[i].nonce);
         const chunk::Code code = wanted.value_or(stripe.wanted);
-        jobs.push_back({row, plan_for(row, is_there, code, sight_.holders), code});
+        jobs.push_back({row, plan_for(row, is_there, code, sight_.holders), code, is_there});
     }
     if (std::ranges::none_of(jobs, [](const Job& job) { return job.plan.is_degraded; }))
         co_return jobs;

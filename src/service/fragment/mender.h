@@ -44,10 +44,13 @@ private:
         std::string conversions{};  // to convert
         uint64_t changes = 0;       // to count some time
     };
+    struct Job;
     struct Tally {
         Census census{};
         std::set<NodeId> named{};
         uint8_t parity = UINT8_MAX;  // the least of any stripe
+
+        void add(const Job& job);
     };
     struct Conversion {
         std::string reason{};
@@ -65,6 +68,7 @@ private:
         chunk::Row row;
         Plan plan;
         chunk::Code wanted;
+        std::vector<bool> is_there;  // for each fragment
     };
 
     port::Task<Result<>> notice_codes();

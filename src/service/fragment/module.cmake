@@ -1,5 +1,5 @@
 module(WARM
-       COLD mender keeper status
+       COLD check mender keeper status
        DEPS base wire wire/admin port core/catalogue core/session core/site core/store core/stream
             facet/chunk facet/file service/execute service/rpc service/node/shard service/cluster
        HEAVY isal)

@@ -44,15 +44,18 @@ bool Name::matches(const Bytes& content) const {
     return content.size() == bytes && crc32c(content.view()) == fragment.checksum;
 }
 
-Bytes ToStore::head() const { return wire::Writer().bytes(members::encode(name)).take(); }
+Bytes ToStore::head() const {
+    return wire::Writer().bytes(members::encode(name)).u8(is_new ? 1 : 0).take();
+}
 
 Result<ToStore> ToStore::in(const Bytes& payload) {
     wire::Reader reader(payload);
     const Name name = TRY(message_in<Name>(reader.bytes()));
+    const bool is_new = reader.u8() == 1;
     const Bytes content = reader.bytes();
     if (!reader.ok() || content.size() != name.bytes || name.bytes > chunk::kStoredBytesMost)
         return fail(Errc::InvalidArgument, "a fragment does not match its name");
-    return ToStore{name, content};
+    return ToStore{name, content, is_new};
 }
 
 }  // namespace asterias::fragment

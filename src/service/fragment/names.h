@@ -55,6 +55,7 @@ inline constexpr std::string_view kStatusCall = "fragment-status";  // 1 to coun
 struct ToStore {
     Name name{};
     Bytes content{};
+    bool is_new = false;  // no stripe names it yet, so a crash during its write does no harm
 
     Bytes head() const;
     static Result<ToStore> in(const Bytes& payload);
@@ -62,7 +63,8 @@ struct ToStore {
 struct ToLoad {
     Name name{};
     ByteRange part{};
-    WIRE_FIELDS(name, part.offset, part.bytes)
+    bool only_checks = false;  // the node neither remembers nor rebuilds a damaged fragment
+    WIRE_FIELDS(name, part.offset, part.bytes, only_checks)
 };
 struct Names {
     std::vector<Name> all{};

@@ -43,11 +43,8 @@ Service::Service(node::ClusterServices& cluster, Registry& registry, Log log)
     calls_.add(kSweepCall, std::bind_front(&Service::answer_sweep, this));
     calls_.add(kReportCall, std::bind_front(&Service::answer_report, this));
     calls_.add(kStatusCall, std::bind_front(&Service::answer_status, this));
-    cluster.diagnoser().add_source([this] {
-        Status status = mender_.last_status();
-        status.disks = disks_.reports();
-        return findings_of(status);
-    });
+    cluster.diagnoser().add_source([this] { return findings_of(disks_.reports()); });
+    cluster.diagnoser().add_cluster_source([this] { return findings_of(mender_.last_status()); });
 }
 
 void Service::start() {
@@ -80,7 +77,7 @@ port::Task<Result<Bytes>> Service::answer_store(Bytes payload) {
 }
 
 port::Task<Result<Bytes>> Service::store(ToStore message) {
-    auto storing = disks_.store(message.name, message.content);
+    auto storing = disks_.store(std::move(message));
     if (MUTANT(fragment_acknowledged_early))
         access_.scope().spawn("fragment.store", without_result(std::move(storing)));
     else
@@ -90,9 +87,10 @@ port::Task<Result<Bytes>> Service::store(ToStore message) {
 
 port::Task<Result<Bytes>> Service::answer_load(Bytes payload) {
     const auto wanted = CO_TRY(message_in<ToLoad>(payload));
-    const auto content = co_await disks_.load(wanted.name);
+    const auto content = co_await disks_.load(wanted.name, wanted.only_checks);
     if (!content) {
-        if (content.error().code == Errc::NotFound) keeper_.note_missing(wanted.name);
+        if (content.error().code == Errc::NotFound && !wanted.only_checks)
+            keeper_.note_missing(wanted.name);
         co_return content;
     }
     co_return wanted.part.of(*content).compact();

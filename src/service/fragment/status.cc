@@ -1,6 +1,7 @@
 #include "service/fragment/status.h"
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "core/catalogue/fragments.h"
 #include "core/catalogue/nodes.h"
 #include "core/site/phase.h"
@@ -43,28 +44,6 @@ port::Task<Result<>> add_replicas(node::ClusterAccess& access, uint32_t copies) 
     co_return Result<>();
 }
 
-// A node checks a whole fragment before it returns any part of it. Returns the most bytes that one
-// node has read. The rows outlive the task.
-port::Task<Result<uint64_t>> read_rows(node::ClusterAccess& access, GroupId group,
-                                       std::span<const chunk::Row> rows) {
-    std::vector<port::Task<Result<Bytes>>> loads;
-    std::map<NodeId, uint64_t> bytes;
-    uint64_t most = 0;
-    for (const chunk::Row& row : rows)
-        for (size_t i = 0; row.stripe && i < row.stripe->fragments.size(); ++i) {
-            const ToLoad wanted{Chunk{group, row.place}.name_of(*row.stripe, i), {0, 1}};
-            const NodeId node = wanted.name.fragment.node;
-            most = std::max(most, bytes[node] += wanted.name.bytes);
-            loads.push_back(
-                call_holder(access, node, kLoadCall, members::encode(wanted), seconds(40)));
-        }
-    const auto answers = co_await access.run_all(std::move(loads));
-    for (const Result<Bytes>& answer : answers)
-        if (!answer && answer.error().code == Errc::Timeout)
-            co_return fail(Errc::Unavailable, answer.error().context);
-    co_return most;
-}
-
 std::string promise_of(chunk::Code code) {
     const std::string converts = " Existing files are converted in the background.";
     if (code.is_log())
@@ -78,6 +57,11 @@ std::string promise_of(chunk::Code code) {
 }
 
 void add_disk_finding(const DiskReport& disk, std::vector<admin::Finding>& all) {
+    for (const std::string& folder : disk.foreign)
+        all.emplace_back(FindingCode::RepairFilesKept,
+                         disk.path + "/" + folder + " has the fragments of another node",
+                         "The name ends with the cluster and the node. If that node lacks this "
+                         "disk, give the disk back to it. If it is gone, delete the folder.");
     if (disk.error)
         all.emplace_back(FindingCode::FileDiskFailed,
                          "the disk " + disk.path + " has failed: " + *disk.error,
@@ -144,30 +128,6 @@ port::Task<Result<Status>> describe(node::ClusterAccess& access) {
     co_return status;
 }
 
-port::Task<Result<>> read_all(node::ClusterAccess& access,
-                              std::function<std::optional<uint64_t>()> pace) {
-    constexpr size_t kRowsAtOnce = 8;
-    const node::CataloguePtr known = access.catalogue();
-    if (!fragment_use_of(*known)) co_return Result<>();
-    for (const catalogue::Keyspace& keyspace : known->keyspaces)
-        for (std::optional call = chunk::ListRows(); call && kv::is_chunks(keyspace.facet());) {
-            const auto page = CO_TRY(co_await list_rows(access, keyspace.group(), *call));
-            call = call_after(page, *call);
-            for (std::span rest(page.items); !rest.empty() && !access.closing();) {
-                const auto rows = rest.first(std::min(rest.size(), kRowsAtOnce));
-                rest = rest.subspan(rows.size());
-                const std::optional<uint64_t> rate = pace();
-                if (!rate) co_return fail(Errc::Cancelled, "the check was cancelled");
-                const Instant began = access.now();
-                const uint64_t bytes = CO_TRY(co_await read_rows(access, keyspace.group(), rows));
-                if (*rate > 0)
-                    co_await access.pause(began + microseconds(bytes * 1'000'000 / *rate) -
-                                          access.now());
-            }
-        }
-    co_return Result<>();
-}
-
 port::Task<Result<std::string>> set_code(node::ClusterAccess& access, std::string bucket,
                                          std::string name) {
     const chunk::Code code = CO_TRY(code_named(name));
@@ -189,11 +149,23 @@ std::string survival_text(uint64_t nodes) {
     return "the failure of " + std::to_string(nodes) + (nodes == 1 ? " more node" : " more nodes");
 }
 
+std::string nodes_text(const std::vector<uint64_t>& nodes) {
+    return (nodes.size() == 1 ? "node " : "the nodes ") +
+           join_text(nodes, ", ", [](uint64_t node) { return std::to_string(node); });
+}
+
+std::vector<admin::Finding> findings_of(const std::vector<DiskReport>& disks) {
+    std::vector<admin::Finding> all;
+    for (const DiskReport& disk : disks)
+        add_disk_finding(disk, all);
+    return all;
+}
+
 std::vector<admin::Finding> findings_of(const Status& status) {
     std::vector<admin::Finding> all;
-    for (const DiskReport& disk : status.disks)
-        add_disk_finding(disk, all);
     const Census& census = status.census;
+    const std::string where =
+        census.lacking_nodes.empty() ? "" : " on " + nodes_text(census.lacking_nodes);
     const std::string progress =
         status.obstacle ? "The work waits, because " + *status.obstacle + "."
         : census.bytes_left > 0
@@ -203,13 +175,13 @@ std::vector<admin::Finding> findings_of(const Status& status) {
         all.emplace_back(
             FindingCode::FilesUnreadable,
             mebibytes_text(census.unreadable_bytes) +
-                " cannot be read, because too many fragments are missing",
+                " cannot be read, because too many fragments are missing" + where,
             "Start the nodes that are down, and bring back failed disks. If they are lost, "
             "delete or restore the files that asterias storage status names.");
     if (census.degraded_bytes > 0)
         all.emplace_back(
             FindingCode::FilesDegraded,
-            mebibytes_text(census.degraded_bytes) + " lack fragments, and survive " +
+            mebibytes_text(census.degraded_bytes) + " lack fragments" + where + ", and survive " +
                 survival_text(census.survives.value_or(0)),
             !progress.empty()
                 ? progress

@@ -11,10 +11,11 @@ namespace asterias::fragment {
 struct DiskReport {
     uint64_t node = 0;
     std::string path{};
-    std::string state{};  // serving, full, draining or failed
+    std::string state{};  // serving, full, draining or failed; down for a node that does not answer
     uint64_t total_bytes = 0, available_bytes = 0;
     std::optional<std::string> error{};
-    JSON_FIELDS(node, path, state, total_bytes, available_bytes, error)
+    std::vector<std::string> foreign{};  // folders with the fragments of other nodes
+    JSON_FIELDS(node, path, state, total_bytes, available_bytes, error, foreign)
 };
 
 struct NodeReport {
@@ -35,8 +36,9 @@ struct Census {
     uint64_t degraded_bytes = 0, unreadable_bytes = 0;
     uint64_t bytes_left = 0;                   // of the chunks that are to be rebuilt or moved
     std::vector<uint64_t> unreadable_blobs{};  // the first ones
+    std::vector<uint64_t> lacking_nodes{};     // that are down, or have lost fragments
     JSON_FIELDS(bytes, stored_bytes, survives, degraded_bytes, unreadable_bytes, bytes_left,
-                unreadable_blobs)
+                unreadable_blobs, lacking_nodes)
 };
 
 struct Status {
@@ -66,16 +68,15 @@ Result<> check_nodes(chunk::Code code, int64_t active);
 port::Task<Result<Status>> ask_status(node::ClusterAccess& access, bool counts_anew = false);
 // The same with these names.
 port::Task<Result<Status>> describe(node::ClusterAccess& access);
-// Has each node read its fragments, so that it rebuilds the damaged ones, or else a census misses
-// them. `pace` is a node::ComparePace. Errors: Unavailable, Cancelled.
-port::Task<Result<>> read_all(node::ClusterAccess& access,
-                              std::function<std::optional<uint64_t>()> pace);
 // Gives a bucket the code of that name, and returns what the operator should know about it.
 // Errors: InvalidArgument, NotFound, Conflict (the cluster cannot keep the code's promise).
 port::Task<Result<std::string>> set_code(node::ClusterAccess& access, std::string bucket,
                                          std::string name);
 
 std::string survival_text(uint64_t nodes);
+std::string nodes_text(const std::vector<uint64_t>& nodes);
+std::vector<admin::Finding> findings_of(const std::vector<DiskReport>& disks);
+// Leaves out the disks.
 std::vector<admin::Finding> findings_of(const Status& status);
 
 }  // namespace asterias::fragment

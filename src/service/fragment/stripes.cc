@@ -188,11 +188,12 @@ port::Task<Result<chunk::Stripe>> Stripes::write(Chunk chunk, Bytes stored, chun
         if (stripe.code.data > 1 || calls.empty()) checksum = crc32c(content.view());
         // On the same node, a fragment keeps its name, so that its group need not be told.
         chunk::Fragment& fragment = stripe.fragments[position];
-        if (fragment.node != node)
+        const bool is_new = fragment.node != node;
+        if (is_new)
             fragment = {node, stripe.generation, access_.shard().entropy().next(), checksum};
         if (fragment.checksum != checksum)
             co_return fail(Errc::Corrupt, "a rebuilt fragment has another checksum");
-        calls.push_back(store({chunk.name_of(stripe, position), content}));
+        calls.push_back(store({chunk.name_of(stripe, position), content, is_new}));
     }
     std::erase(targets, NodeId());
     const auto answers = co_await access_.run_all(std::move(calls));

@@ -6,11 +6,18 @@ import { badge, card, crumbs, facts, heading, table, trouble } from "./parts.js"
 import { Source } from "./source.js";
 import { at, nameLink, stored } from "./stored.js";
 
-const TONES = { serving: "good", draining: "note", full: "warning", failed: "critical" };
+const TONES = {
+  serving: "good",
+  draining: "note",
+  full: "warning",
+  failed: "critical",
+  down: "critical",
+};
 
 const source = new Source(() => look("storage"), 5e3);
 
 function censusCard({ census, counted, obstacle, seconds_left: seconds, unreadable_files: lost }) {
+  const margin = census.unreadable_bytes ? 0 : (census.survives ?? 0);
   const rebuild = `${size(census.bytes_left)}, in about ${millis(1e3 * seconds)}`;
   return card(
     "Large files",
@@ -18,7 +25,7 @@ function censusCard({ census, counted, obstacle, seconds_left: seconds, unreadab
     facts({
       Size: size(census.bytes),
       "Space on the disks": size(census.stored_bytes),
-      "Further nodes that may fail": census.bytes ? count(census.survives ?? 0) : "–",
+      "Further nodes that may fail": census.bytes ? count(margin) : "–",
       "Left to rebuild": census.bytes_left ? rebuild : "nothing",
       Unreadable: census.unreadable_bytes ? size(census.unreadable_bytes) : "nothing",
     }),
@@ -31,8 +38,7 @@ const diskRow = (disk) => [
   String(disk.node),
   stored(disk.path),
   [badge(TONES[disk.state], disk.state), disk.error && [" ", disk.error]],
-  size(disk.total_bytes),
-  size(disk.available_bytes),
+  ...[disk.total_bytes, disk.available_bytes].map((bytes) => (disk.path ? size(bytes) : "–")),
 ];
 const codeRow = ({ name, code }) => [nameLink({ prefix: `${name}/` }, name), code];
 

@@ -3,7 +3,10 @@
 #include "port/volume.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "runtime/epoll/disk/disk.h"
@@ -145,25 +148,33 @@ Result<> sync_parent_of(const std::string& path) {
     return fsync_directory(path.substr(0, path.rfind('/')));
 }
 
-Result<> store_whole(const std::string& path, const Bytes& content, const std::string& gated,
-                     port::DiskGate& gate) {
-    const std::string aside = path + std::string(port::Volume::kUnfinished);
-    const Fd file(::open(aside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-    if (!file.valid()) return errno_fail(errno, "create " + aside);
+// On these file systems, the first sync of a file also makes its name durable.
+bool syncs_name_too(const Fd& file) {
+    struct statfs about{};
+    return ::fstatfs(file.get(), &about) == 0 &&
+           (about.f_type == EXT4_SUPER_MAGIC || about.f_type == XFS_SUPER_MAGIC);
+}
+
+Result<> store_whole(const std::string& path, const Bytes& content, bool is_in_place,
+                     const std::string& gated, port::DiskGate& gate) {
+    const std::string first = is_in_place ? path : path + std::string(port::Volume::kUnfinished);
+    const int flags = O_WRONLY | O_CREAT | O_CLOEXEC | (is_in_place ? O_EXCL : O_TRUNC);
+    const Fd file(::open(first.c_str(), flags, 0600));
+    if (!file.valid()) return errno_fail(errno, "create " + first);
     const DirectBuffer buffer(content.size());
     const std::span<uint8_t> blocks = buffer.blocks();
     std::fill(std::copy_n(content.data(), content.size(), blocks.begin()), blocks.end(), 0);
     Result<> done;
     const auto write = [&] {
         if (transfer(::write, file, blocks, true) != std::ssize(blocks))
-            done = errno_fail(errno, "write " + aside);
+            done = errno_fail(errno, "write " + first);
     };
     is_on_device_of(file, gated) ? gate.pass(blocks.size(), write) : write();
-    if (done && ::fdatasync(file.get()) != 0) done = errno_fail(errno, "sync " + aside);
-    if (done && ::rename(aside.c_str(), path.c_str()) != 0)
-        done = errno_fail(errno, "rename " + aside);
-    if (done) return sync_parent_of(path);
-    ::unlink(aside.c_str());
+    if (done && ::fdatasync(file.get()) != 0) done = errno_fail(errno, "sync " + first);
+    if (done && !is_in_place && ::rename(first.c_str(), path.c_str()) != 0)
+        done = errno_fail(errno, "rename " + first);
+    if (done) return is_in_place && syncs_name_too(file) ? done : sync_parent_of(path);
+    ::unlink(first.c_str());
     return done;
 }
 
@@ -174,6 +185,15 @@ Result<Bytes> load_first(const std::string& path, size_t bytes, bool is_direct) 
     const ssize_t count = transfer(::read, file, content.blocks(), is_direct);
     if (count < 0) return errno_fail(errno, "read " + path);
     return content.take(std::min(bytes, static_cast<size_t>(count)));
+}
+
+// Each file needs an inode, and the last ones are left to the journal and the engine.
+Result<port::Space> space_for_files(const std::string& root) {
+    port::Space space = TRY(space_of(root));
+    struct statvfs about{};
+    if (::statvfs(root.c_str(), &about) == 0 && about.f_favail < about.f_files / 50)
+        space.available = 0;
+    return space;
 }
 
 class EpollVolume final : public port::Volume {
@@ -189,11 +209,10 @@ public:
         });
     }
     port::Task<Result<>> store(std::string path, Bytes content) override {
-        return threads_.run([whole = root_ + path, own = std::move(content), gated = gated_,
-                             &gate = shard_.common().gate] {
-            prefer_throughput();
-            return store_whole(whole, own, gated, gate);
-        });
+        return write(path, std::move(content), false);
+    }
+    port::Task<Result<>> create(std::string path, Bytes content) override {
+        return write(path, std::move(content), true);
     }
     port::Task<Result<Bytes>> load(std::string path, size_t bytes) override {
         const size_t hash = std::hash<std::string>()(path);
@@ -228,10 +247,18 @@ public:
         });
     }
     port::Task<Result<port::Space>> space() override {
-        return threads_.run([root = root_] { return space_of(root); });
+        return threads_.run([root = root_] { return space_for_files(root); });
     }
 
 private:
+    port::Task<Result<>> write(const std::string& path, Bytes content, bool is_in_place) {
+        return threads_.run([whole = root_ + path, own = std::move(content), is_in_place,
+                             gated = gated_, &gate = shard_.common().gate] {
+            prefer_throughput();
+            return store_whole(whole, own, is_in_place, gated, gate);
+        });
+    }
+
     EpollShard& shard_;
     VolumeThreads& threads_;
     const std::string root_, gated_;

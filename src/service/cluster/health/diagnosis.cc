@@ -235,6 +235,8 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
             finding.node = access_.self();
             found.push_back(std::move(finding));
         }
+    for (const Source& source : cluster_sources_)
+        std::ranges::move(source(), std::back_inserter(found));
     std::ranges::move(co_await repairs_.findings(), std::back_inserter(found));
     if (keyspace.empty()) co_return found;
     const CataloguePtr known = access_.catalogue();

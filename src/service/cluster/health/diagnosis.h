@@ -56,6 +56,8 @@ public:
     // A source adds findings about this node. It runs on every node that `asterias why` asks.
     using Source = std::function<std::vector<Finding>()>;
     void add_source(Source source) { sources_.push_back(std::move(source)); }
+    // The same for findings that are about no single node.
+    void add_cluster_source(Source source) { cluster_sources_.push_back(std::move(source)); }
     // If `keyspace` is not empty, the findings of other keyspaces are left out. Errors: NotFound.
     port::Task<Result<admin::Diagnosis>> diagnose(std::string keyspace);
     // Returns the usage of cluster-wide limits. A feature's limits are included only if diagnose()
@@ -87,7 +89,7 @@ private:
     Repairs& repairs_;
     Certificate certificate_;
     uint16_t databases_ = UINT16_MAX;
-    std::vector<Source> sources_;
+    std::vector<Source> sources_, cluster_sources_;
     std::map<kv::Facet, Cached> cached_;
 };
 

@@ -136,20 +136,24 @@ port::Task<> Verifier::clear_doubt(GroupId group) {
 
 port::Task<Report> Verifier::check_content(const Feature& feature, GroupId group, ComparePlan plan,
                                            Report report) {
-    const auto checked = co_await feature.verify(access_, plan.pace, plan.is_ordered);
+    const CheckKind ordered = plan.notes_damage ? CheckKind::Repair : CheckKind::Report;
+    const auto checked =
+        co_await feature.verify(access_, plan.pace, plan.is_ordered ? ordered : CheckKind::Scrub);
     if (!checked) {
         report.state = Report::kIncomplete;
         report.what = checked.error().context;
         co_return report;
     }
     const std::optional<ContentFault>& fault = *checked;
-    if (!fault) {
+    if (fault) {
+        report.state = fault->is_mended ? Report::kMended : Report::kFaulty;
+        report.what = fault->what + fault->details;
+    }
+    if (!fault || fault->is_mended) {
         co_await clear_doubt(group);
         co_return report;
     }
     const Doubt doubt{group, access_.self(), {}, fault->what, fault->next};
-    report.state = Report::kFaulty;
-    report.what = fault->what + fault->details;
     log_.error("keyspace " + report.keyspace + ": " + report.what);
     co_await edit_ledger(access_, [doubt](Ledger& ledger) { ledger.add(doubt); });
     co_return report;

@@ -1,0 +1,126 @@
+"""A node keeps its only copies of fragments through read-only, exhausted, renamed and swapped
+disks, and a restart hides no damage."""
+import os
+import pathlib
+import signal
+
+import pytest
+from _cli import USAGE, finished, told
+from _cluster import Cluster, run
+from _fragments import (
+    await_census,
+    await_finding,
+    await_fragments,
+    coded,
+    disk,
+    expect_files,
+    findings,
+    fragments,
+    set_disks,
+    upload,
+)
+from _locks import code_of, surely
+from _sandbox import tell
+from _tap import PATIENCE, poll
+from _usage import MIB
+
+
+def with_file(start_cluster, cluster, names):
+    """Starts a cluster of one node with these disks, and returns the node and its files."""
+    (node,) = cluster.nodes
+    set_disks(node, names)
+    node.options = [*node.options, "--config", f"{node.data}.toml"]
+    start_cluster(cluster)
+    coded(node, "copies")
+    return node, upload(node, "k")
+
+
+def mount(cluster, name, options):
+    path = disk(cluster.nodes[0], name)
+    path.mkdir()
+    tell("mount", "-t", "tmpfs", "-o", options, "tmpfs", str(path))
+    cluster.when_ended.append(lambda: tell("umount", "--lazy", str(path)))
+    return path
+
+
+def await_states(node, **wanted):
+    def are_reached():
+        disks = told(node, "storage", "status")["disks"]
+        return {one["path"].rpartition("-")[2]: one["state"] for one in disks} == wanted
+
+    poll(are_reached, PATIENCE, f"the disks {wanted}", ignoring=AssertionError)
+
+
+@pytest.mark.namespaces
+def test_a_read_only_disk_is_read_and_leaves_only_after_its_fragments(start_cluster):
+    cluster = Cluster(nodes=1)
+    path = mount(cluster, "a", "size=1g")
+    node, files = with_file(start_cluster, cluster, "a")
+    node.kill()
+    tell("mount", "-o", "remount,ro", str(path))
+    cluster.revive(node)
+    await_states(node, a="failed")
+    expect_files(node, files)
+    set_disks(node, "b")
+    await_states(node, b="serving")
+    assert len(fragments(disk(node, "b"))) == 4
+    await_census(node, bytes=4 * MIB, unreadable_bytes=0)
+    expect_files(node, files)
+
+
+@pytest.mark.namespaces
+def test_a_disk_without_inodes_is_full(start_cluster):
+    cluster = Cluster(nodes=1)
+    path = mount(cluster, "a", "size=1g,nr_inodes=200")
+    node, files = with_file(start_cluster, cluster, "a")
+    ballast = [path / str(number) for number in range(os.statvfs(path).f_favail - 2)]
+    for one in ballast:
+        one.touch()
+    await_states(node, a="full")
+    expect_files(node, files | upload(node, "later"))
+    for one in ballast:
+        one.unlink()
+    await_states(node, a="serving")
+
+
+def test_a_directory_counts_once_under_any_name_and_a_foreign_one_is_named(start_cluster):
+    node, files = with_file(start_cluster, Cluster(nodes=1), "a")
+    path, link = disk(node, "a"), disk(node, "link")
+    link.symlink_to(path)
+    pathlib.Path(f"{node.data}.toml").write_text(f'disks = ["{path}/.", "/{path}/", "{link}"]\n')
+    node.process.send_signal(signal.SIGHUP)
+    await_states(node, a="serving", link="failed")
+
+    def is_named(text):
+        return any(text in one["what"] for one in findings(node))
+
+    poll(lambda: is_named(f"the same directory as {path}"), PATIENCE, "the finding")
+    (path / "fragments-other-7").mkdir()
+    set_disks(node, ["link"])
+    await_states(node, link="serving")
+    expect_files(node, files)
+    assert is_named("fragments-other-7 has the fragments of another node")
+    (path / "fragments-other-7").rmdir()
+    poll(lambda: not findings(node), PATIENCE, "no finding")
+
+
+@pytest.mark.parametrize("separator", [" ", ";", ":"])
+def test_another_separator_of_disks_is_named(separator):
+    result = run("config", "--disks", f"/mnt/a{separator}/mnt/b", code=USAGE)
+    assert "separated by commas" in result.stderr
+
+
+def test_a_restart_hides_no_damaged_fragment(start_cluster):
+    cluster = Cluster(nodes=1)
+    node, _ = with_file(start_cluster, cluster, "a")
+    path = fragments(disk(node, "a"))[0]
+    path.write_bytes(path.read_bytes()[::-1])
+    assert code_of(surely(node, "FILE.GET", "b/k"))
+    await_finding(node, "files-unreadable")
+    poll(lambda: list(disk(node, "a").glob("fragments-*/damaged")), PATIENCE, "the list")
+    node.kill()
+    cluster.revive(node)
+    assert await_census(node, unreadable_bytes=MIB)["unreadable_files"] == ["b/k"]
+    surely(node, "FILE.DELETE", "b/k")
+    await_fragments(disk(node, "a"), 0)
+    poll(lambda: finished(node, "why").returncode == 0, PATIENCE, "no finding")
