@@ -41,7 +41,6 @@ std::vector<kv::Command> calls_for(const SmallData::Bucket& saved) {
     const file::Versioning& versioning = saved.versioning;
     std::vector<kv::Command> calls{file::command_of(file::SetEventRules{name, saved.events.rules})};
     const auto add = [&calls](const auto& call) { calls.push_back(file::command_of(call)); };
-    if (saved.code != chunk::kWholeCopies) add(file::SetCode{name, saved.code});
     if (versioning.state != State::Off)
         add(file::SetVersioning{name, versioning.state == State::Enabled});
     if (versioning.has_object_lock) add(file::SetObjectLock{name, versioning.retention});

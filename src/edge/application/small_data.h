@@ -2,7 +2,6 @@
 // Threading: plain data.
 #pragma once
 
-#include "facet/file/codes.h"
 #include "facet/file/settings.h"
 #include "facet/mqtt/calls.h"
 #include "facet/zookeeper/tree.h"
@@ -19,8 +18,7 @@ struct SmallData {
         file::Versioning versioning{};
         file::Settings settings{};
         file::EventRules events{};
-        chunk::Code code{};
-        WIRE_FIELDS(shown, versioning, settings, events, code)
+        WIRE_FIELDS(shown, versioning, settings, events)
     };
     std::vector<EtcdKey> etcd_keys{};
     std::vector<mqtt::Message> retained{};

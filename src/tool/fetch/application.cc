@@ -23,6 +23,7 @@
 #include "facet/queue/records.h"
 #include "facet/topic/records.h"
 #include "proto/http/url.h"
+#include "service/fragment/status.h"
 #include "tool/backup/backup_cluster.h"
 #include "tool/fetch/fetch.h"
 #include "tool/rdb/import.h"
@@ -82,6 +83,9 @@ private:
     Result<> find_in_cluster();
     Result<> find_in_source();
     Result<> load();
+    Result<std::optional<chunk::Code>> code_for(const std::string& bucket);
+    Result<> check_code(const std::string& bucket);
+    Result<> find_damaged(const std::string& bucket);
     Result<> check_files(const std::string& bucket);
     Result<> check_data(const SavedKeys& keys);
     Result<int> check_sql();
@@ -107,6 +111,8 @@ private:
     Sentences buckets_, hosts_, topics_;  // by their saved names
     std::vector<Claim> claims_;           // all names that go back
     std::set<std::string> incomplete_;    // files that stay, because the backup lacks their chunks
+    std::set<std::string> damaged_;       // unchanged files that the cluster cannot read
+    std::map<std::string, std::string> codes_;  // for buckets, by their saved names
     std::optional<sql::Rewind> rewind_;
     Sentences left_out_, notes_;
     uint64_t files_ = 0, messages_ = 0, records_ = 0, znodes_ = 0;
@@ -216,7 +222,7 @@ Result<BucketChanges> ApplicationRestore::changes_of(const std::string& bucket) 
     const auto compare = [&](const std::string& path, const file::Entry& entry,
                              const file::Manifest& manifest) {
         const auto found = present.find(path);
-        const bool is_same = found != present.end() &&
+        const bool is_same = found != present.end() && !damaged_.contains(path) &&
                              found->second == std::pair(entry.etag, std::to_string(entry.version));
         if (!is_same && !incomplete_.contains(path)) {
             if (!file::envelope_header(manifest.headers)) return;
@@ -239,7 +245,57 @@ Result<> ApplicationRestore::import_keys(const SavedKeys& keys, bool is_trial) {
     return {};
 }
 
+// Returns the saved code, unless the bucket has existed all the time, and so keeps its settings.
+Result<std::optional<chunk::Code>> ApplicationRestore::code_for(const std::string& bucket) {
+    const std::string name = bucket.substr(0, bucket.size() - 1);
+    const Records names = TRY(source_.records_of(kv::Facet::Files));
+    const auto saved = TRY(names.get_as<file::StoredBucket>(kv::key_of(file::Table::Bucket, name)));
+    if (!saved) return std::nullopt;
+    for (api::FileBuckets list; !is_copy();) {
+        const resp::Value page = TRY(cluster_.link().demand(list));
+        if (page.items.empty()) break;
+        for (const resp::Value& item : page.items) {
+            const auto row = kv::from_reply<api::BucketRow>(item);
+            if (row.name == name && row.created_ms == saved->shown.created_ms) return std::nullopt;
+            list.after = row.name;
+        }
+    }
+    return saved->code;
+}
+
+Result<> ApplicationRestore::check_code(const std::string& bucket) {
+    const auto code = TRY(code_for(bucket));
+    if (!code) return {};
+    const auto nodes = static_cast<int64_t>(TRY(cluster_.nodes()));
+    if (const Result<> fits = fragment::check_nodes(*code, nodes))
+        codes_[bucket] = text_of(*code);
+    else
+        left_out_.push_back("the code " + text_of(*code) + " of the bucket " + renamed(bucket) +
+                            ", which needs more nodes");
+    return {};
+}
+
+// A file whose disks have failed may come back with them, but the backup has the same content.
+// After one file has stayed unreadable until the timeout, the others get a single attempt.
+Result<> ApplicationRestore::find_damaged(const std::string& bucket) {
+    const BucketChanges changes = TRY(changes_of(bucket));
+    std::optional<Link> impatient;
+    const auto read = [&](const std::string& path, const file::Entry& entry, auto&) {
+        if (!changes.kept.contains(path) || std::ranges::binary_search(changes.encrypted, path))
+            return;
+        const auto damaged =
+            is_damaged(impatient ? *impatient : cluster_.link(), path, entry.bytes);
+        // The cluster refuses to read a file that its client has encrypted.
+        if (!damaged && damaged.error().code == Errc::Conflict) return;
+        if (damaged.value_or(true)) damaged_.insert(path);
+        if (!damaged && !impatient) impatient.emplace(cluster_.link().impatient_twin());
+    };
+    return for_each_file(bucket, read);
+}
+
 Result<> ApplicationRestore::check_files(const std::string& bucket) {
+    TRY(check_code(bucket));
+    TRY(find_damaged(bucket));
     const BucketChanges changes = TRY(changes_of(bucket));
     for (const std::string& path : changes.encrypted)
         left_out_.push_back("the encrypted file " + shown(path));
@@ -304,8 +360,16 @@ std::string ApplicationRestore::creation() const {
                        is_copy() ? "" : http::percent_encoded(join_text(saved_.names, ",")));
 }
 
-// A file that has not changed stays, with its tags and its older versions.
+// A file that has not changed stays, with its tags and its older versions. The code comes first, so
+// that the files need no conversion.
 Result<> ApplicationRestore::write_files(const std::string& bucket) {
+    if (const auto code = codes_.find(bucket); code != codes_.end()) {
+        const std::string name = renamed(bucket.substr(0, bucket.size() - 1));
+        TRY(cluster_.link().demand(api::FileCreate{name}));
+        const std::string refusal = TRY(cluster_.order(
+            "/v1/storage?op=set&bucket=" + name + "&code=" + http::percent_encoded(code->second)));
+        if (!refusal.empty()) return fail(Errc::Conflict, refusal);
+    }
     const BucketChanges changes = TRY(changes_of(bucket));
     for (const std::string& path : changes.stale) {
         const resp::Value reply = TRY(cluster_.link().ask(api::FileDelete{path}));

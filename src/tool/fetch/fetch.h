@@ -134,6 +134,8 @@ struct FetchOutcome {
 
 // `name` and `as` are the paths of a file, or of folders if `name` ends with a slash.
 Result<FetchOutcome> fetch_files(const Job& job);
+// Reads a file of the cluster. Errors: those of the link, if the file may be readable later.
+Result<bool> is_damaged(Link& link, const std::string& path, uint64_t bytes);
 Result<FetchOutcome> fetch_queue(const Job& job);
 Result<FetchOutcome> fetch_topic(const Job& job);
 

@@ -249,26 +249,13 @@ private:
         const auto row = kv::from_reply<api::FileRow>(info);
         if (row.etag != entry.etag || row.bytes != entry.bytes) {
             left_out_[Obstacle::Differs].push_back(path);
-        } else if (!job_.is_dry_run && TRY(is_damaged(path, entry.bytes))) {
+        } else if (!job_.is_dry_run && TRY(is_damaged(job_.link, path, entry.bytes))) {
             left_out_[Obstacle::Unreadable].push_back(path);
         } else {
             ++kept_;
             note_restored(entry);
         }
         return true;
-    }
-
-    Result<bool> is_damaged(const std::string& path, uint64_t bytes) {
-        if (bytes <= file::kUnchunkedBytesMax) return false;
-        for (uint64_t at = 0; at < bytes; at += kPartBytesUsual) {
-            const resp::Value reply = TRY(job_.link.ask(api::FileGet{path, kPartBytesUsual, at}));
-            if (errors::is(reply, errors::Corrupt)) return true;
-            if (reply.is_error())
-                return fail(Errc::Conflict,
-                            shown(path) + " exists, but cannot be read: " + reply.text.str());
-            show(at);
-        }
-        return false;
     }
 
     void note_restored(const file::Entry& entry) {
@@ -315,6 +302,21 @@ private:
 };
 
 }  // namespace
+
+Result<bool> is_damaged(Link& link, const std::string& path, uint64_t bytes) {
+    if (bytes <= file::kUnchunkedBytesMax) return false;
+    Progress progress("reading", 0);
+    for (uint64_t at = 0; at < bytes; at += kPartBytesUsual) {
+        const resp::Value reply = TRY(link.ask(api::FileGet{path, kPartBytesUsual, at}));
+        if (errors::is(reply, errors::Corrupt)) return true;
+        if (errors::is(reply, errors::NotFound)) break;
+        if (reply.is_error())
+            return fail(Errc::Conflict,
+                        shown(path) + " exists, but cannot be read: " + reply.text.str());
+        if (progress.is_due()) progress.draw(at, bytes, shown(path));
+    }
+    return false;
+}
 
 Result<FetchOutcome> fetch_files(const Job& job) { return FileFetch(job).run(); }
 

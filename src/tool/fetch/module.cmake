@@ -4,5 +4,5 @@ module(COLD
             facet/topic facet/topic_commands service/restore client client/console tool/archive
             tool/backup tool/kafka tool/restore tool/transfer core/stream core/users facet/rdb
             facet/ap facet/script proto/http tool/rdb tool/sql wire/admin wire/rdb
-            edge/application facet/etcd facet/mqtt facet/zookeeper
+            edge/application facet/etcd facet/mqtt facet/zookeeper service/fragment
        HEAVY fmt::fmt)

@@ -115,8 +115,7 @@ Result<> SmallDataReader::add_bucket(const std::string& name) {
         TRY(records.get_as<file::Settings>(kv::key_of(Table::Documents, stored->id)))
             .value_or(file::Settings()),
         TRY(records.get_as<file::EventRules>(kv::key_of(Table::EventRules, stored->id)))
-            .value_or(file::EventRules()),
-        stored->code};
+            .value_or(file::EventRules())};
     if (job_.as != job_.name) {
         bucket.shown = {job_.as};
         bucket.versioning.has_object_lock = false;

@@ -1,5 +1,6 @@
 """An application has a whole Redis, keeps its description, and is deleted or restored alone."""
 import json
+import os
 
 import _amqp
 import _etcd
@@ -11,6 +12,7 @@ import pytest
 from _applications import App
 from _cli import REFUSED, USAGE
 from _cluster import Cluster
+from _fragments import fragments
 from _resp import Error, attempt, encode, pipeline, refusal
 from _tap import PATIENCE, poll
 from _users import add_user, close, http_as, logged_in, operate, order, password_of
@@ -386,6 +388,33 @@ def test_a_bucket_that_is_made_again_gets_its_settings(node, tmp_path):
         assert s3.get_bucket_versioning(Bucket=name)["Status"] == "Enabled"
         s3.put_object(Bucket=name, Key="a")
         assert ("Expiration" in s3.head_object(Bucket=name, Key="a")) == (name == "site")
+
+
+def test_a_restore_replaces_an_unchanged_file_that_cannot_be_read(node, tmp_path):
+    app, body = App(node, "scans"), os.urandom(2**20)
+    others = set(fragments(node.data))
+    app.s3.put_object(Bucket="scans", Key="lost", Body=body)
+    (fragment,) = set(fragments(node.data)) - others
+    app.s3.put_object(Bucket="scans", Key="sound", Body=body, Tagging="a=b")
+    order(node, "backup", tmp_path)
+    fragment.unlink()
+    order(node, "restore", tmp_path, "--app", "scans", "--id", "latest", "--yes")
+    assert app.s3.get_object(Bucket="scans", Key="lost")["Body"].read() == body
+    assert app.s3.get_object(Bucket="scans", Key="sound")["TagCount"] == 1
+
+
+def test_a_saved_code_is_checked_first_and_comes_back(node, start_cluster, tmp_path):
+    source = start_cluster(s3=True)
+    close(source)
+    first = source.nodes[0]
+    App(first, "films").s3.put_object(Bucket="films", Key="a", Body=os.urandom(2**20))
+    order(first, "storage", "set", "films", "2+1")
+    order(first, "backup", tmp_path)
+    words = "restore", tmp_path, "--app", "films", "--id", "latest", "--as", "films-copy"
+    refused = operate(node, *words)
+    assert refused.returncode == REFUSED and "the code 2+1 of the bucket films-copy" in refused.stderr
+    order(first, *words)
+    assert {"name": "films-copy", "code": "2+1"} in order(first, "storage", "status")["buckets"]
 
 
 def test_etcd_and_mqtt_obey_the_quota(node):
