@@ -3,12 +3,13 @@ switch of sites, and their fragments go when they are deleted."""
 import os
 import pathlib
 import shutil
+import signal
 
 import _disk
 import pytest
-from _background import beside, counts_until
+from _background import Child, beside, counts_until
 from _backup import done, resp
-from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, finished, told
+from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, finished, line_of, told
 from _cluster import Cluster, kill_together
 from _fragments import (
     await_census,
@@ -237,6 +238,23 @@ def test_backups_have_the_bytes_of_files_that_are_deleted_since(cluster, start_c
         expect_files(target.nodes[0], wanted)
         await_census(target.nodes[0], bytes=sum(map(len, wanted.values())))
         expect_files(target.nodes[0], wanted)
+
+
+def test_a_backup_by_hand_has_a_file_that_is_deleted_while_it_runs(node, start_cluster, tmp_path):
+    coded(node)
+    files, store = upload(node, "k", size=12 * MIB), tmp_path / "store"
+    with Child(line_of(node, "backup", store, "--rate", "4MiB")) as backup:
+        poll(lambda: any(one.stat().st_size > MIB // 2 for one in store.rglob("*")),
+             PATIENCE, "the first chunk", ignoring=OSError)
+        backup.send_signal(signal.SIGSTOP)
+        surely(node, "FILE.DELETE", "b/k")
+        await_census(node, bytes=0)
+        backup.send_signal(signal.SIGCONT)
+        assert backup.wait(PATIENCE) == 0
+    await_fragments(node.data, 0)
+    target = start_cluster(nodes=1)
+    done("restore", store, *resp(target))
+    expect_files(target.nodes[0], files)
 
 
 def test_a_standby_gets_the_bytes_and_the_old_site_mends_its_fragments(cluster, start_cluster):

@@ -6,6 +6,7 @@ import signal
 from collections.abc import Callable
 
 import _disk
+import _fragments
 import confluent_kafka
 import pytest
 from _background import beside, counts_until
@@ -333,6 +334,38 @@ def test_kills_during_drains_lose_nothing(start_cluster: Start, kills: int = 30)
     expect_records(node, records)
     await_why(node, DONE, "All is well")
     assert not packs_on(node, "abc")
+
+
+@pytest.mark.soak("disks")
+@pytest.mark.namespaces
+def test_a_single_copy_outlives_power_losses_and_a_full_disk(start_cluster: Start) -> None:
+    """One node loses power while packs and fragments go to its disk, which then fills (1 min)."""
+    cluster = new_cluster(1)
+    (node,) = cluster.nodes
+    volumes = [*put_on_volumes(cluster, 1500), Volume(f"{cluster.directory}/disk", 1500)]
+    cluster.when_ended.append(volumes[1].end)
+    node.options = [*node.options, "--disks", volumes[1].path, "--memtable-mib", "1"]
+    start_cluster(cluster)
+    surely(node, "FILE.CREATE", "b")
+    records: list[bytes] = []
+    files: dict[str, bytes] = {}
+    for turn in range(8):
+        if turn >= 6:
+            volumes[1].fill(leave=MIB)
+            await_why(node, CHECK_FAILED, "has no room")
+        records += produce(node, 9 + turn)
+        files |= _fragments.upload(node, turn)
+        node.kill()
+        for volume in volumes:
+            volume.lose_power()
+        for volume in volumes:
+            volume.remount()
+        cluster.revive(node)
+        expect_records(node, records)
+        _fragments.expect_files(node, files)
+    volumes[1].clear()
+    await_moves(node)
+    await_why(node, DONE, "All is well")
 
 
 @pytest.mark.soak("disks")
