@@ -166,6 +166,8 @@ private:
     void write_value(DataKey key, std::function<void()> commit);
     void put();
     void copy();
+    void share(uint64_t version);
+    void read_source(uint64_t version);
     void copy_by_reference(uint64_t version);
     void copy_on();
     void begin_upload();
@@ -381,10 +383,9 @@ void FileSteps::put() {
 // Only a plain file that enters a bucket with default encryption passes through the gateway.
 void FileSteps::copy() {
     default_key(files_, request_.target.bucket).then(then([this](const DataKey& key) {
-        if (!key) return copy_by_reference(0);
+        if (!key) return share(0);
         files_.ask(stat()).then(then([this, key](const file::Object& source) {
-            if (file::envelope_header(source.manifest.headers))
-                return copy_by_reference(source.entry.version);
+            if (file::envelope_header(source.manifest.headers)) return share(source.entry.version);
             copy_ = {
                 request_.target, source.entry.etag, source.manifest.headers, {request_.if_absent}};
             copy_.attributes.tags = source.attributes.tags;
@@ -393,6 +394,30 @@ void FileSteps::copy() {
             upload_.emplace(files_, key, client_.user.application(), request_.target.bucket);
             copy_on();
         }));
+    }));
+}
+
+// A copy of a damaged file must not replace a sound one, so such a source is read first.
+void FileSteps::share(uint64_t version) {
+    if (request_.if_absent) return copy_by_reference(version);
+    files_.ask(file::Stat{request_.target})
+        .then([self = anchor_.weak(), version](const file::FileOutcome<file::Object>& present) {
+            FileSteps* steps = self.get();
+            if (!steps || steps->client_.ended) return;
+            present ? steps->read_source(version) : steps->copy_by_reference(version);
+        });
+}
+
+void FileSteps::read_source(uint64_t version) {
+    const auto read_on = [this, version](const auto&) { read_source(version); };
+    if (download_ && download_->left() > 0) return download_->read().then(then(read_on));
+    if (download_) return copy_by_reference(version);
+    files_.ask(stat()).then(then([this, version](const file::Object& source) {
+        // Only its client has the key of a file with SSE-C.
+        if (!DataKey::unwrap(files_, source.manifest.headers, ""))
+            return copy_by_reference(version);
+        download_.emplace(files_, source, Download::Range(), "", client_.user.application());
+        read_source(version);
     }));
 }
 

@@ -29,6 +29,22 @@ struct Copied {
     std::optional<s3::Checksum> checksum;
 };
 
+// A copy of a damaged object must not replace a sound one. The references must outlive the task.
+Served read_before_replacing(S3Call& call, const Source& source) {
+    if (source.object.manifest.extents.empty()) co_return Checked<>();
+    const file::Stat question{call.path()};
+    const auto present = co_await call.files.ask(question);
+    if (!present || present->entry.version == source.object.entry.version) co_return Checked<>();
+    edge::Download download(call.files, source.object, {}, source.encryption.customer_key,
+                            call.application());
+    while (download.left() > 0) {
+        if (call.exchange.is_gone())
+            co_return s3::fault(400, "RequestTimeout", "the client has left during the copy");
+        CO_TRY(checked(co_await download.read()));
+    }
+    co_return Checked<>();
+}
+
 // Copies an object without moving its bytes. An encrypted copy keeps the data key of its source,
 // and wraps it with the target's key. The references must outlive the task.
 port::Task<Checked<Copied>> share_chunks(S3Call& call, const Source& source, Target target,
@@ -37,6 +53,7 @@ port::Task<Checked<Copied>> share_chunks(S3Call& call, const Source& source, Tar
                                                       source.encryption.customer_key)));
     CO_TRY(checked(target.key.rewrap(target.encryption, commit.headers)));
     target.conceal_checksums(commit.headers);
+    CO_TRY(co_await read_before_replacing(call, source));
     const file::Copy copy{source.path,
                           commit.path,
                           std::move(commit.headers),
