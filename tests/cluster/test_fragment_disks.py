@@ -1,12 +1,13 @@
 """A node keeps its only copies of fragments through read-only, exhausted, renamed and swapped
-disks, and a restart hides no damage."""
+disks, and no command hides a loss."""
 import os
 import pathlib
+import shutil
 import signal
 
 import pytest
-from _cli import USAGE, finished, told
-from _cluster import Cluster, run
+from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, await_why, finished, told
+from _cluster import Cluster, kill_together, run
 from _fragments import (
     await_census,
     await_finding,
@@ -16,13 +17,17 @@ from _fragments import (
     expect_files,
     findings,
     fragments,
+    number_of,
     set_disks,
     upload,
+    with_disks,
 )
 from _locks import code_of, surely
+from _s3 import client
 from _sandbox import tell
 from _tap import PATIENCE, poll
 from _usage import MIB
+from botocore.exceptions import ClientError
 
 
 def with_file(start_cluster, cluster, names):
@@ -108,6 +113,35 @@ def test_a_directory_counts_once_under_any_name_and_a_foreign_one_is_named(start
 def test_another_separator_of_disks_is_named(separator):
     result = run("config", "--disks", f"/mnt/a{separator}/mnt/b", code=USAGE)
     assert "separated by commas" in result.stderr
+
+
+def test_deleted_folders_are_noticed_and_their_file_replaces_no_sound_one(start_cluster):
+    node, _ = with_file(start_cluster, Cluster(nodes=1, s3=True), "a")
+    await_census(node, bytes=4 * MIB)
+    for folder in {path.parent for path in fragments(disk(node, "a"))}:
+        shutil.rmtree(folder)
+    await_why(node, CHECK_FAILED, "critical: the cluster: 4 MiB of files cannot be read")
+    sound = upload(node, "sound")
+    assert code_of(surely(node, "FILE.COPY", "b/k", "b/sound")) == "CORRUPT"
+    with pytest.raises(ClientError):
+        client(node).copy_object(Bucket="b", Key="sound", CopySource="b/k")
+    expect_files(node, sound)
+
+
+def test_recover_counts_a_survivor_without_its_disk_as_lost(start_cluster):
+    cluster = start_cluster(with_disks(Cluster()))
+    node, *others = cluster.nodes
+    coded(node, "copies")
+    files, stopped = upload(node, "k"), ",".join(str(number_of(one)) for one in others)
+    kill_together(others)
+    disk(node, "a").rename(disk(node, "x"))
+    await_finding(node, "file-disk-failed")
+    assert "is faulty" in asterias(node, "recover", "--stopped", stopped, code=REFUSED)
+    disk(node, "x").rename(disk(node, "a"))
+    poll(lambda: not any(one["code"] == "file-disk-failed" for one in findings(node)),
+         PATIENCE, "the disk")
+    asterias(node, "recover", "--stopped", stopped)
+    expect_files(node, files)
 
 
 def test_a_restart_hides_no_damaged_fragment(start_cluster):

@@ -7,7 +7,7 @@ from _cli import CHECK_FAILED, DONE, REFUSED, asterias, await_why, finished, tol
 from _cluster import PATIENT, run
 from _damage import flip
 from _locks import surely
-from _packs import append, packs_of, place_of, stop, upload
+from _packs import append, logged_bucket, packs_of, place_of, stop, upload
 from _sites import Standby, await_copy, site
 from _tap import PATIENCE, poll
 from _topics import is_error, read, read_all, values
@@ -128,7 +128,7 @@ def test_a_standby_with_a_lost_value_refuses_a_planned_switch(cluster, node, sta
 
 def test_an_application_keeps_the_data_that_its_backup_lacks(cluster, node, tmp_path):
     records, lost = append(node, 3), os.urandom(2**20)
-    surely(node, "FILE.CREATE", "shop")
+    logged_bucket(node, "shop")
     surely(node, "FILE.PUT", "shop/a", lost)
     lose(cluster, lost, records[1])
     close(cluster)

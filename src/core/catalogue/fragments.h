@@ -18,6 +18,9 @@ struct FragmentUse {
     WIRE_FIELDS(survives, vacated)
 };
 
+// A call between nodes. Its answer is empty unless a disk has failed, or has damaged fragments.
+inline constexpr std::string_view kDiskFaultsCall = "fragment-faults";
+
 inline std::optional<FragmentUse> fragment_use_of(const Catalogue& catalogue) {
     const Bytes stored = catalogue.section(Section::Fragments);
     if (stored.empty()) return std::nullopt;

@@ -14,7 +14,7 @@ namespace {
 
 constexpr const char *kListOfDisks = "disks", *kMarkFile = "/asterias-fragments";
 constexpr const char *kTopPrefix = "fragments-", *kDamageFile = "/damaged", *kTrialFile = "/trial";
-constexpr Duration kOpeningTime = seconds(2);
+constexpr Duration kOpeningTime = seconds(2), kListingPause = seconds(5);
 constexpr Duration kRestAfterIoError = seconds(60);
 constexpr size_t kDamagedKept = 10'000, kNonceBytes = sizeof(uint64_t);
 
@@ -171,6 +171,16 @@ port::Task<Result<>> Disks::tend(DiskPtr disk) {
     port::Volume& volume = *disk->volume;
     disk->space = CO_TRY(co_await volume.space());
     if (!disk->foreign.empty()) co_await find_foreign(disk);
+    // The node never deletes a folder, so another program has.
+    if (access_.now() >= disk->next_listing) {
+        disk->next_listing = access_.now() + kListingPause;
+        const size_t expected = std::max(disk->folders_listed, disk->folders.size());
+        disk->folders_listed = CO_TRY(co_await folders_on(disk)).size();
+        if (disk->folders_listed < expected) {
+            disk->folders.clear();
+            note_loss();
+        }
+    }
     // A quota is not part of the free space, so only a write shows that there is room again.
     if (disk->has_refused && exceeds_reserve(disk->space)) {
         const std::string path = top() + kTrialFile;
@@ -375,6 +385,11 @@ port::Task<Result<>> Disks::remove(DiskPtr disk, std::vector<Name> names) {
 }
 
 bool Disks::has_room() const { return std::ranges::any_of(all_, &Disk::has_room); }
+
+bool Disks::has_faults() const {
+    return std::ranges::any_of(
+        all_, [](const DiskPtr& disk) { return !disk->works() || !disk->damaged.empty(); });
+}
 
 std::vector<DiskReport> Disks::reports() const {
     std::vector<DiskReport> all;

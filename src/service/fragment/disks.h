@@ -29,8 +29,8 @@ public:
         std::set<uint64_t> damaged{}, recorded_damage{};  // nonces
         std::vector<std::string> foreign{};
         std::optional<std::string> error{};
-        Instant next_probe{};
-        size_t writes = 0;
+        Instant next_probe{}, next_listing{};
+        size_t writes = 0, folders_listed = 0;
         bool is_listed = true, is_probed = false, is_readable = false;
         bool has_refused = false;  // a write, for lack of space
         bool is_copied = false;    // it has failed, and other disks have all that could be read
@@ -73,6 +73,7 @@ public:
     uint64_t epoch() const { return epoch_; }
     void note_loss() { ++epoch_; }
     bool has_room() const;
+    bool has_faults() const;
     std::vector<DiskReport> reports() const;
 
 private:

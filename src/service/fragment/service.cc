@@ -43,6 +43,7 @@ Service::Service(node::ClusterServices& cluster, Registry& registry, Log log)
     calls_.add(kSweepCall, std::bind_front(&Service::answer_sweep, this));
     calls_.add(kReportCall, std::bind_front(&Service::answer_report, this));
     calls_.add(kStatusCall, std::bind_front(&Service::answer_status, this));
+    calls_.add(catalogue::kDiskFaultsCall, std::bind_front(&Service::answer_faults, this));
     cluster.diagnoser().add_source([this] { return findings_of(disks_.reports()); });
     cluster.diagnoser().add_cluster_source([this] { return findings_of(mender_.last_status()); });
 }
@@ -116,6 +117,11 @@ port::Task<Result<Bytes>> Service::answer_report(Bytes) {
                             disks_.has_room(),
                             disks_.reports()};
     co_return Bytes::copy(admin::to_json(report).text());
+}
+
+port::Task<Result<Bytes>> Service::answer_faults(Bytes) {
+    CO_TRY(co_await disks_.open());
+    co_return Bytes::literal(disks_.has_faults() ? "1" : "");
 }
 
 port::Task<Result<Bytes>> Service::answer_status(Bytes payload) {

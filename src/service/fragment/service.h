@@ -52,6 +52,7 @@ private:
     port::Task<Result<Bytes>> answer_find(Bytes payload);
     port::Task<Result<Bytes>> answer_sweep(Bytes payload);
     port::Task<Result<Bytes>> answer_report(Bytes payload);
+    port::Task<Result<Bytes>> answer_faults(Bytes payload);
     port::Task<Result<Bytes>> answer_status(Bytes payload);
 
     node::ClusterAccess& access_;

@@ -65,8 +65,9 @@ void add_disk_finding(const DiskReport& disk, std::vector<admin::Finding>& all) 
     if (disk.error)
         all.emplace_back(FindingCode::FileDiskFailed,
                          "the disk " + disk.path + " has failed: " + *disk.error,
-                         "Its data is rebuilt from the other nodes. Replace the disk and create "
-                         "that directory on it, or take the directory out of the setting disks.");
+                         "Data that other nodes have too is rebuilt. Mount or replace the disk and "
+                         "create that directory on it, or take the directory out of the setting "
+                         "disks.");
     else if (disk.state == "draining")
         all.emplace_back(
             FindingCode::FileDiskDraining,
@@ -76,7 +77,7 @@ void add_disk_finding(const DiskReport& disk, std::vector<admin::Finding>& all) 
     else if (disk.state == "full")
         all.emplace_back(
             FindingCode::FileDiskFull,
-            "the disk " + disk.path + " has no room for more topics or files",
+            "the disk " + disk.path + " has no room for more large files or moved topics",
             "Delete topics or files, or add a directory to the setting disks of this node.");
 }
 
@@ -177,7 +178,9 @@ std::vector<admin::Finding> findings_of(const Status& status) {
             mebibytes_text(census.unreadable_bytes) +
                 " cannot be read, because too many fragments are missing" + where,
             "Start the nodes that are down, and bring back failed disks. If they are lost, "
-            "delete or restore the files that asterias storage status names.");
+            "delete or restore the files that asterias storage status names. Before you delete an "
+            "encrypted file or an old version, read docs/operate/storage.md. No new scheduled "
+            "backup is complete until then.");
     if (census.degraded_bytes > 0)
         all.emplace_back(
             FindingCode::FilesDegraded,

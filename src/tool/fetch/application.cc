@@ -381,7 +381,13 @@ Result<> ApplicationRestore::write_files(const std::string& bucket) {
     job.kept_paths = &changes.kept;
     auto fetched = fetch_files(job);
     if (!fetched && fetched.error().code == Errc::NotFound) return {};  // the bucket is newer
-    return add(files_, std::move(fetched));
+    TRY(add(files_, std::move(fetched)));
+    // The files that are left out are kept too, and have been counted.
+    const auto is_left_out = [&](const std::string& path) {
+        return incomplete_.contains(path) || std::ranges::binary_search(changes.encrypted, path);
+    };
+    files_ -= static_cast<uint64_t>(std::ranges::count_if(changes.kept, is_left_out));
+    return {};
 }
 
 // An outbox would otherwise skip the rows that it has delivered since the moment.

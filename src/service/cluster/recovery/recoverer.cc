@@ -204,13 +204,6 @@ admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catal
     for (const NodeId node : plan.lost)
         told.lost.push_back(node.value);
     told.finalizes_upgrade = plan.next.level > known.level;
-    if (const auto use = fragment_use_of(known); use && plan.lost.size() > use->survives)
-        told.files_at_risk =
-            "Files of buckets with a code may be lost for good, because some of them survive the "
-            "loss of only " +
-            std::to_string(use->survives) +
-            " of the nodes. Start a lost node. Or add --lose-files, and then restore the "
-            "files that asterias storage status names";
     for (const Fate& fate : plan.fates) {
         auto& keyspace = told.keyspaces.emplace_back(describe_fate(fate, now));
         if (const catalogue::Keyspace* ring = ring_keyspace_of(plan.next, fate.group))
@@ -219,6 +212,33 @@ admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catal
             told.without_copy.push_back(fate.name);
     }
     return told;
+}
+
+// A survivor with a faulty disk may lack the last fragment of a file. The caller awaits the task,
+// so the arguments outlive it.
+port::Task<std::optional<std::string>> find_risk_to_files(ClusterAccess& access,
+                                                          const recovery::Plan& plan,
+                                                          const Catalogue& known) {
+    const auto use = fragment_use_of(known);
+    if (!use || plan.lost.empty()) co_return std::nullopt;
+    std::vector<catalogue::Member> survivors = known.nodes;
+    std::erase_if(survivors, [&plan](const catalogue::Member& member) {
+        return std::ranges::binary_search(plan.lost, member.node);
+    });
+    const auto answers = co_await access.call_all(survivors, catalogue::kDiskFaultsCall, {},
+                                                  2 * kHoldingsAnswerTime);
+    size_t absent = plan.lost.size();
+    std::string faults;
+    for (size_t i = 0; i < answers.size(); ++i) {
+        if (answers[i] && answers[i]->empty()) continue;
+        ++absent;
+        faults += ", and a disk of node " + to_string(survivors[i].node) + " is faulty";
+    }
+    if (absent <= use->survives) co_return std::nullopt;
+    co_return "Large files may be lost for good, because some of them survive the loss of only " +
+        std::to_string(use->survives) + " of the nodes" + faults +
+        ". Start a lost node. Or add --lose-files, and then restore the files that asterias "
+        "storage status names";
 }
 
 }  // namespace
@@ -321,6 +341,7 @@ port::Task<Result<admin::Recovery>> Recoverer::recover(RecoveryOrder order) {
                                                  groups_of(access_.identity().founding).back()));
     CO_TRY(check_names(order, known, plan));
     admin::Recovery reply = describe_plan(plan, known, access_.wall());
+    reply.files_at_risk = co_await find_risk_to_files(access_, plan, known);
     if (!plan.is_needed()) {
         const bool repeated =
             !order.stopped.empty() && !recovery::record_of(known).incarnations.empty() &&
