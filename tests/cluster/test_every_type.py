@@ -8,6 +8,7 @@ from _cluster import ROOT
 from _flows import definition, ended, start
 from _locks import fields, surely
 from _mqtt import eventually
+from _packs import logged_bucket
 from _programs import JOBS, job, needs_sandbox, nodes_in, until
 from _replicas import lead_from_snapshot
 from _resp import send
@@ -128,7 +129,7 @@ def test_a_copy_from_a_snapshot_goes_on_with_runs_and_messages(cluster, node):
 @pytest.mark.cluster(options=["--balance", "off", "--log-retained-bytes-max", "1MiB"])
 def test_a_copy_from_a_snapshot_has_the_files_and_their_chunks(cluster):
     node, large = cluster.nodes[0], bytes(range(251)) * 33_000  # a chunk for each group
-    surely(node, "FILE.CREATE", "b")
+    logged_bucket(node)
     surely(node, "FILE.PUT", "b/kept", large)
     for keyspace, filler in {
         "@files": 200 * [("FILE.PUT", "b/filler", 16_000 * "x")],

@@ -124,7 +124,7 @@ def test_deleted_folders_are_noticed_and_their_file_replaces_no_sound_one(start_
     sound = upload(node, "sound")
     assert code_of(surely(node, "FILE.COPY", "b/k", "b/sound")) == "CORRUPT"
     with pytest.raises(ClientError):
-        client(node).copy_object(Bucket="b", Key="sound", CopySource="b/k")
+        client(node, attempts=1).copy_object(Bucket="b", Key="sound", CopySource="b/k")
     expect_files(node, sound)
 
 

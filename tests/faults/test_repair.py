@@ -12,6 +12,7 @@ from _cli import CHECK_FAILED, DONE, REFUSED
 from _cluster import fetch_json, free_ports, kill_together, run
 from _damage import flip, is_table, records, table_places
 from _locks import surely
+from _packs import logged_bucket
 from _released import FOLDER, Released
 from _resp import Error, send
 from _secure import SecureCluster
@@ -144,7 +145,7 @@ def all_is_well(cluster):
 def test_damaged_packs_cost_only_their_values_and_a_missing_one_is_noticed(cluster):
     first, second, third = cluster.nodes
     content = random.Random(1).randbytes(4 * 1024 * 1024)  # its chunks are in four keyspaces
-    surely(first, "FILE.CREATE", "b")
+    logged_bucket(first)
     surely(first, "FILE.PUT", "b/f", content)
     assert verify(first)[0] == DONE
     for node, at in (first, 0), (second, 1024 * 1024):

@@ -47,9 +47,9 @@ std::string census_text(const fragment::Status& status) {
         text += "A node or disk has changed, and the fragments are being counted again.\n";
     if (status.obstacle) text += "The work waits, because " + *status.obstacle + ".\n";
     if (census.unreadable_bytes > 0)
-        text +=
-            size_text(census.unreadable_bytes) +
-            " cannot be read. These are the first such files, and the next ones are named when they are gone:\n";
+        text += size_text(census.unreadable_bytes) +
+                " cannot be read. These are the first such files, and the next "
+                "ones are named when they are gone:\n";
     for (const std::string& file : status.unreadable_files)
         text += "  " + file + "\n";
     return text;

@@ -387,8 +387,11 @@ port::Task<Result<>> Disks::remove(DiskPtr disk, std::vector<Name> names) {
 bool Disks::has_room() const { return std::ranges::any_of(all_, &Disk::has_room); }
 
 bool Disks::has_faults() const {
-    return std::ranges::any_of(
-        all_, [](const DiskPtr& disk) { return !disk->works() || !disk->damaged.empty(); });
+    const auto is_faulty = [](const DiskPtr& one) {
+        return !one->works() || !one->damaged.empty();
+    };
+    const auto has_failed = [](const DiskReport& one) { return one.error.has_value(); };
+    return std::ranges::any_of(all_, is_faulty) || std::ranges::any_of(reports(), has_failed);
 }
 
 std::vector<DiskReport> Disks::reports() const {

@@ -412,7 +412,8 @@ def test_a_saved_code_is_checked_first_and_comes_back(node, start_cluster, tmp_p
     order(first, "backup", tmp_path)
     words = "restore", tmp_path, "--app", "films", "--id", "latest", "--as", "films-copy"
     refused = operate(node, *words)
-    assert refused.returncode == REFUSED and "the code 2+1 of the bucket films-copy" in refused.stderr
+    assert refused.returncode == REFUSED
+    assert "the code 2+1 of the bucket films-copy" in refused.stderr
     order(first, *words)
     assert {"name": "films-copy", "code": "2+1"} in order(first, "storage", "status")["buckets"]
 
