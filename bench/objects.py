@@ -69,7 +69,14 @@ class Minio(System):
             self.processes.start(f"minio{index}", [*command, "--address", address, *drives])
 
     def ready(self) -> bool:
-        return all(succeeds(self.base + index, "GET", "/") for index in range(NODES))
+        """A node answers before it has reached the other drives, and then fails large writes."""
+        if not all(succeeds(self.base + index, "GET", "/") for index in range(NODES)):
+            return False
+        with contextlib.suppress(OSError):  # an earlier call may have created it
+            succeeds(self.base, "PUT", "/ready")
+        path = f"/ready/{time.monotonic_ns()}"
+        succeeds(self.base, "PUT", path, bytes(16 * MIB))
+        return all(os.path.exists(f"{self.directory}/{index}{path}") for index in range(NODES))
 
 
 def small_objects(bench: Bench, system: System, port: int, method: str) -> Figures:
