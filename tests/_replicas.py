@@ -1,4 +1,5 @@
 """Orders for the replicas of a keyspace."""
+from _cli import told
 from _cluster import run
 from _resp import send
 from _tap import PATIENCE, poll
@@ -8,6 +9,20 @@ def change_replica(cluster, node, *order, keyspace="default"):
     door = "{}:{}".format(*cluster.nodes[0].http)
     words = ["--keyspace", keyspace, "--node", node.status()["node"], "--node-address", door]
     poll(lambda: run("replica", *order, *words).returncode == 0, PATIENCE, f"replica {order[0]}")
+
+
+def await_equal_replicas(node):
+    """Waits until each replica of each group has its leader's whole log."""
+
+    def are_equal():
+        listed = told(node, "replica", "list")
+        return not listed["not_asked"] and all(
+            member.get("match", group["last"]) == group["last"]
+            for group in listed["groups"]
+            for member in group["members"]
+        )
+
+    poll(are_equal, PATIENCE, "equal replicas", ignoring=AssertionError)
 
 
 def lead_from_snapshot(cluster, keyspace, filler):

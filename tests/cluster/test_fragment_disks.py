@@ -23,6 +23,7 @@ from _fragments import (
     with_disks,
 )
 from _locks import code_of, surely
+from _replicas import await_equal_replicas
 from _s3 import client
 from _sandbox import tell
 from _tap import PATIENCE, poll
@@ -133,6 +134,8 @@ def test_recover_counts_a_survivor_without_its_disk_as_lost(start_cluster):
     node, *others = cluster.nodes
     coded(node, "copies")
     files, stopped = upload(node, "k"), ",".join(str(number_of(one)) for one in others)
+    # The other two nodes may have acknowledged the upload before this one had its rows.
+    await_equal_replicas(node)
     kill_together(others)
     disk(node, "a").rename(disk(node, "x"))
     await_finding(node, "file-disk-failed")
