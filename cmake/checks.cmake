@@ -66,10 +66,10 @@ foreach(scenario basic clocks crash disk partition reads shards3 votes wire hunt
         bounded_reads sync async fragments)
   sim_test(${scenario} --seeds 2 --scenario sim/scenarios/${scenario}.txt)
 endforeach()
-# A seed of these replays dozens of moments, or runs two clusters.
+# A seed of these replays dozens of moments, or runs two clusters or many nodes.
 foreach(scenario stream stream_transactions stream_pauses stream_moves stream_files stream_modes
         stream_ap stream_disaster stream_clocks stream_store stream_deposed stream_reuse
-        stream_rewound stream_fragments sites sites_cut sites_rewound)
+        stream_rewound stream_fragments sites sites_cut sites_rewound regions)
   sim_test(${scenario} --seeds 1 --scenario sim/scenarios/${scenario}.txt)
 endforeach()
 # What once went wrong, with the draws of today.

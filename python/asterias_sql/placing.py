@@ -27,27 +27,75 @@ class Node:
     program: str = ""  # or running, or ended
     follows: bool = False  # it is the primary, or a standby within the bound of lag
     fails: bool = False  # its program has not stayed up for as long as a node may be away
+    region: int = -1
+    zone: int = -1
 
 
 Step = tuple[Literal["add", "remove", "hand over"], int]
 
 
-def next_step(nodes: list[Node], wanted: int, primary: int, synchronous: set[int]) -> Step | None:
+HOME = 0  # the number of the home region
+
+
+def misfit(node: Node, nodes: list[Node], wanted: int, spreads: bool) -> tuple[int, bool, int]:
+    """How badly the node suits a copy beside those on `nodes`, as in core/placement/fit.h."""
+    mates = [n for n in nodes if n.region == node.region and n.number != node.number]
+    excess = max(len(mates) + 1 - max((wanted - 1) // 2, 1), 0) if spreads else 0
+    return excess, node.region != HOME, sum(n.zone == node.zone for n in mates)
+
+
+def next_step(
+    nodes: list[Node], wanted: int, primary: int, synchronous: set[int], spreads: bool = False
+) -> Step | None:
     counted = [n for n in nodes if n.program == "running" and n.state in ("up", "away")]
     counted = [n for n in counted if not n.fails]
     spare = [n for n in nodes if n.program != "running" and n.state == "up" and n.room >= 0]
+    spare.sort(key=lambda n: (n.program, n.room, -n.number), reverse=True)
+
+    def rank(node: Node, without: Node | None = None) -> tuple[int, bool, int]:
+        return misfit(node, [n for n in counted if n is not without], wanted, spreads)
+
     if len(counted) < wanted and spare:
-        return "add", max(spare, key=lambda n: (n.program, n.room, -n.number)).number
+        return "add", min(spare, key=rank).number
     well = {n.number for n in counted if n.follows and n.state == "up"}
-    if synchronous & well and any(n.number == primary and n.state == "drained" for n in nodes):
-        return "hand over", min(synchronous & well)
+    at_home = {n.number for n in nodes if n.region == HOME and n.state == "up"}
+    heirs = (synchronous & well & at_home) or (synchronous & well)
+    if heirs and any(n.number == primary and n.state == "drained" for n in nodes):
+        return "hand over", min(heirs)
+    if heirs & at_home and primary not in at_home:
+        return "hand over", min(heirs)
     # The program of a lost node stays, so that its directory is erased when the node returns.
     others = [n for n in nodes if n.program and n.number != primary]
-    for node in sorted(others, key=lambda n: (n.number in well, n.number in synchronous)):
+    others.sort(key=lambda n: n.number in synchronous)
+    others.sort(key=lambda n: (n.number not in well, rank(n)), reverse=True)
+    for node in others:
         is_surplus = node.state in ("up", "drained") and len(well - {node.number}) >= wanted
         if is_surplus or node.state == "removed":
             return "remove", node.number
+    # A better replica comes first, and makes the worst standby a surplus.
+    for old in counted if len(well) == len(counted) == wanted else []:
+        better = [n for n in spare if rank(n, old) < rank(old)]
+        if old.number == primary:
+            better = [n for n in better if n.number in at_home and not well & at_home]
+        if better:
+            return "add", min(better, key=lambda n: rank(n, old)).number
     return None
+
+
+def read_places(info: str, nodes: list[Node]) -> bool:
+    """Enters the regions and zones, and drains the nodes that the goal does not allow. Returns
+    whether the copies spread over regions."""
+    figures = dict(line.split(":", 1) for line in info.split() if ":" in line)
+    if "asterias_sql_places" not in figures:
+        return False
+    places = [one.split("/") for one in figures["asterias_sql_places"].split(",") if one]
+    allowed = {int(node): (int(region), int(zone)) for node, region, zone in places}
+    for node in nodes:
+        if node.number in allowed:
+            node.region, node.zone = allowed[node.number]
+        elif node.state == "up":
+            node.state = "drained"
+    return figures["asterias_sql_spreads"] == "1"
 
 
 def hand_over(state: State, node: int) -> None:
@@ -68,7 +116,9 @@ class Placing:
             return self.since.clear()
         began, wanted = time.monotonic(), int(state.settings["copies"])
         synchronous = set(state.synchronous())
-        step = next_step(self._survey(), wanted, self.home.node, synchronous)
+        nodes = self._survey()
+        spreads = read_places(self.link.call("INFO", "replication").decode(), nodes)
+        step = next_step(nodes, wanted, self.home.node, synchronous, spreads)
         if step and step[0] == "remove":
             if self._is_primary() and time.monotonic() - began < PROOF_SECONDS:
                 self._remove(step[1])

@@ -22,7 +22,8 @@ namespace asterias::sim {
 using Words = std::span<const std::string_view>;
 
 inline constexpr std::string_view kCores[] = {"all", "majority"};
-inline constexpr std::string_view kRosters[] = {"fixed", "changing", "disaster", "growing"};
+inline constexpr std::string_view kRosters[] = {"fixed", "changing", "disaster", "growing",
+                                                "regions"};
 inline constexpr std::string_view kTrials[] = {"none", "ap",    "ap_connected", "bounded",
                                                "sync", "async", "files",        "fragments"};
 inline constexpr std::string_view kStreams[] = {"none",    "store",         "switch",

@@ -190,6 +190,9 @@ public:
         if (world.roster == "growing" && (world.nodes.low < 4 || world.core != "all"))
             return bad(
                 "roster=growing has three founders, so it needs nodes=4 or more, and core=all");
+        if (world.roster == "regions" &&
+            (world.nodes.low < 12 || world.keyspaces.low == 0 || world.core != "all"))
+            return bad("roster=regions needs nodes=12 or more, keyspaces=1 or more, and core=all");
         const bool loses_two = world.roster == "changing" || world.roster == "disaster";
         if (loses_two && (world.nodes.low < 5 || world.core != "all"))
             return bad("roster=" + world.roster +

@@ -76,7 +76,8 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story, Wo
     sizes_.serves_names = profile.world.services.low > 0;
     if (profile.nodes_change()) {
         sizes_.nodes_change = true;
-        if (profile.world.roster == "growing") sizes_.founders = 3;
+        if (profile.world.roster == "growing" || profile.world.roster == "regions")
+            sizes_.founders = 3;
         sizes_.balance_after = milliseconds(prng_.between(200, 3000));
         sizes_.replace_after = milliseconds(prng_.between(1500, 8000));
         may_harm_ = false;
@@ -142,6 +143,7 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story, Wo
     for (uint32_t i = 0; i < machines_.size(); ++i)
         apply_disk(i);
     if (!shared) furnish_world();
+    if (profile.world.roster == "regions") divide_into_regions();
 }
 
 void Cluster::furnish_world() {

@@ -228,6 +228,9 @@ private:
     void lie_in_wait(const Ambush& ambush);
     uint64_t boots_of(const std::vector<uint32_t>& machines) const;
     LinkProfile link_profile();
+    // Gives each link between nodes the present faults, and the distance of its regions.
+    void set_links();
+    void divide_into_regions();
     DiskFaults disk_profile() const;
 
     const Profile& profile_;

@@ -39,6 +39,27 @@ LinkProfile Cluster::link_profile() {
     return link;
 }
 
+// The regions r0, r1 and so on lie on a line, with a round trip of 40 ms between neighbours.
+void Cluster::set_links() {
+    for (auto& x : machines_)
+        for (auto& y : machines_) {
+            if (x == y) continue;
+            LinkProfile link = faults_on_ ? link_profile() : LinkProfile();
+            if (!x->region.empty())
+                link.delay += milliseconds(20) * std::abs(x->region.back() - y->region.back());
+            world_.set_link(x->index, y->index, link);
+        }
+}
+
+void Cluster::divide_into_regions() {
+    const size_t regions = machines_.size() < 20 ? 3 : 5;
+    for (size_t i = 0; i < machines_.size(); ++i) {
+        machines_[i]->region = "r" + std::to_string(i % regions);
+        machines_[i]->zone = "z" + std::to_string(i / regions % 3);
+    }
+    set_links();
+}
+
 DiskFaults Cluster::disk_profile() const {
     DiskFaults faults;
     faults.write_latency = {microseconds(10), microseconds(100)};
@@ -94,9 +115,7 @@ void Cluster::begin_faults(const Schedule& schedule) {
     }
     // Between nodes only: what clients send is spoilt by crashes, pauses and their own impatience.
     // RESP has no checksum, so that a flipped bit there is a command that nobody sent.
-    for (auto& x : machines_)
-        for (auto& y : machines_)
-            if (x != y) world_.set_link(x->index, y->index, link_profile());
+    set_links();
     for (const FaultEvent& event : schedule.events)
         world_.call_at(world_.now() + event.at, [this, event, g = generation_] {
             if (g == generation_) begin(event);
@@ -353,9 +372,7 @@ void Cluster::heal(const std::vector<uint32_t>& core) {
     ++generation_;
     cuts_.clear();
     world_.heal_all();
-    for (auto& x : machines_)
-        for (auto& y : machines_)
-            if (x != y) world_.set_link(x->index, y->index, {});
+    set_links();
     if (twin_) world_.crash(twin_->index);
     for (uint32_t i = 0; i < machines_.size(); ++i) {
         Machine& m = *machines_[i];

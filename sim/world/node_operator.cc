@@ -41,6 +41,10 @@ NodeOperator::NodeOperator(Cluster& cluster, const std::vector<uint32_t>& doomed
         plan_disaster();
         return;
     }
+    if (roster == "regions") {
+        plan_regions();
+        return;
+    }
     const auto all = static_cast<uint32_t>(cluster.machines().size());
     if (roster == "growing") {
         rests_until_ = cluster.now() + milliseconds(prng_.between(0, 5000));
@@ -265,6 +269,7 @@ void NodeOperator::look() {
                 known.generation > newest_.generation)
                 newest_ = std::move(known);
     look_at_removals();
+    look_at_confinement();
     if (stages_.empty() || cluster_.now() < rests_until_) return;
     // An order that was repeated may arrive after the one that cancels it.
     for (uint32_t i = 0; !going_.empty() && i < cluster_.machines().size(); ++i)

@@ -9,6 +9,10 @@
 // With `roster=disaster` it grows one node to three, gives all of them new addresses, loses two,
 // recovers the third, starts the two again, and adds two new ones. The second node is lost only
 // when the third has every committed entry in its log, so no acknowledged write may be missing.
+//
+// With `roster=regions` it adds the other machines, gives all keyspaces the home r0, and confines
+// the keyspace `a` to r1. Then it loses the home until its replicas are rebuilt, starts it again,
+// and does the same with one node of `a`. After each return, all goals must be met again.
 #pragma once
 
 #include <deque>
@@ -55,8 +59,11 @@ private:
     void plan_first_loss(uint32_t first, uint32_t second, uint32_t survivor);
     void plan_recovery(uint32_t first, uint32_t second, uint32_t survivor);
     void plan_return(uint32_t first, uint32_t second);
+    void plan_regions();
 
     void look();
+    void look_at_confinement();
+    std::string missed_goal() const;
     void look_at_removals();
     void start(uint32_t machine);
     void give_up(uint32_t machine);
@@ -76,6 +83,8 @@ private:
     std::set<uint32_t> going_;  // machines whose nodes it wants to remove
     std::set<uint32_t> accused_;
     std::map<GroupId, LogIndex> to_reach_;  // by the survivor, before the second loss
+    GroupId confined_;
+    bool is_confined_ = false;  // that group has been seen within its region
     std::string missing_;
     Duration rests_until_{}, next_order_{};
     uint64_t under_faults_ = 0;

@@ -91,7 +91,7 @@ struct Machine {
     port::Address peer, door;  // where nodes and clients reach it
     port::Address join;        // --join; without a host, the first machine
     NodeId replace;            // --replace
-    std::string zone;
+    std::string zone, region;
     bool founder = false;
     bool founded = false;  // the founder's `init` has succeeded once
     DiskImage image;

@@ -106,6 +106,7 @@ node::Options RaftProcess::options() const {
     if (!birth_.machine.join.host.empty()) o.join = birth_.machine.join;
     o.replace = birth_.machine.replace;
     o.zone = birth_.machine.zone;
+    o.region = birth_.machine.region;
     o.check_networks = "10.9.0.0/16";
     o.journal_segment_bytes = sizes.segment_bytes;
     o.journal_slice_bytes = sizes.slice_bytes;

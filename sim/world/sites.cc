@@ -147,6 +147,8 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
                           "nodes.shards_changed", "nodes.cancelled", "nodes.drained",
                           "nodes.removed", "nodes.dead_replaced", "nodes.dead_removed"});
     if (scenario.world.roster == "growing") sites.emplace_back("nodes.all");
+    if (scenario.world.roster == "regions")
+        add_sites(sites, {"regions.placed", "regions.home_lost", "regions.home_back"});
     if (scenario.world.roster == "disaster")
         add_sites(sites, {"nodes.three", "nodes.readdressed", "nodes.one_lost", "nodes.recovered",
                           "nodes.old_refused", "nodes.grown_back"});

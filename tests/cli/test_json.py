@@ -76,6 +76,7 @@ CALLS = [
     (DONE, "file bucket create docs", "file bucket list", "file notify docs/in/ --queue jobs"),
     (DONE, "file public docs/open/", "file policy docs", "file policy docs --delete"),
     (DONE, "storage set docs copies", "storage status"),
+    (DONE, "placement set later --tags ssd --force", "placement list", "placement clear later"),
     (DONE, "file put text docs/a", "file mv docs/a docs/b", "file ls", "file ls docs"),
     (DONE, "file get docs/b fetched", "mapreduce --input files:docs/b --output sorted"),
     (DONE, "file bucket set docs --versioning enabled", "file rm docs/b", "file restore docs/b"),

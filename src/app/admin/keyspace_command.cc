@@ -15,6 +15,7 @@
 #include "core/dial/words.h"
 #include "core/feed/history.h"
 #include "proto/resp/arguments.h"
+#include "service/cluster/regions/goals.h"
 #include "service/cluster/services.h"
 #include "wire/admin/keyspaces.h"
 #include "wire/text.h"
@@ -125,6 +126,16 @@ std::string content_text(const admin::KeyspaceList::Keyspace& k) {
     return (bytes ? fmt::format("  It holds about {}.\n", rough_size(bytes)) : "") + serves;
 }
 
+std::string costs_text(const std::vector<admin::RegionCost>& costs) {
+    const auto millis = [](uint64_t micros) { return (micros + 500) / 1000; };
+    std::string text = "  The distance between regions adds this much to each command:\n";
+    for (const admin::RegionCost& cost : costs)
+        text += fmt::format("    from {}: write {} ms, read {} ms, bounded read {} ms\n",
+                            cost.region, millis(cost.write_micros), millis(cost.read_micros),
+                            millis(cost.bounded_read_micros));
+    return text;
+}
+
 // Formats the keyspace's settings as the command-line options that would set them.
 std::string terms_text(const admin::KeyspaceList::Keyspace& k) {
     std::string text;
@@ -168,7 +179,8 @@ std::string text_of(const admin::KeyspaceList::Keyspace& k) {
         text +=
             fmt::format("  The feed keeps its changes for {}, and {} of them at most.\n",
                         units::text_of_time(k.history_ms), units::text_of_bytes(k.history_bytes));
-    return text + content_text(k) + promise_text(k) + (k.usage ? usage_text(*k.usage) : "");
+    return text + content_text(k) + promise_text(k) + (k.usage ? usage_text(*k.usage) : "") +
+           (k.costs ? costs_text(*k.costs) : "");
 }
 
 std::string text_of(const admin::KeyspacePlan& plan) {
@@ -346,9 +358,16 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
 }
 
 AdminReply list_keyspaces(const AdminTarget& target, const Arguments& arguments) {
-    co_return json_or_error(co_await target.cluster.keyspaces().list(
-        arguments.text("name"), arguments.op() == "describe" || arguments.flag("usage"),
-        may_see_key(target)));
+    const bool describes = arguments.op() == "describe";
+    auto list = CO_TRY(co_await target.cluster.keyspaces().list(
+        arguments.text("name"), describes || arguments.flag("usage"), may_see_key(target)));
+    if (describes && !target.access.round_trips().empty()) {
+        const node::ClusterView seen = co_await target.cluster.surveyor().survey();
+        for (admin::KeyspaceList::Keyspace& keyspace : list.keyspaces)
+            if (auto costs = costs_of(seen, keyspace.name); !costs.empty())
+                keyspace.costs = std::move(costs);
+    }
+    co_return admin::to_json(list);
 }
 
 AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) {

@@ -69,6 +69,12 @@ std::string draining_text(const NodeList::Node& n, uint64_t seconds_left) {
            size_text(n.bytes_left.value_or(0)) + " left, about " + time_text(seconds_left);
 }
 
+// The zone stands behind its region, if the node has one.
+std::string place_text(const NodeList::Node& n) {
+    const std::string zone = n.zone.empty() ? "-" : n.zone;
+    return n.region.empty() ? zone : n.region + "/" + zone;
+}
+
 void print_nodes(const json::Value& reply, const Arguments&) {
     const auto list = admin::from_json<NodeList>(reply);
     std::vector<std::vector<std::string>> table{
@@ -76,8 +82,8 @@ void print_nodes(const json::Value& reply, const Arguments&) {
     for (const NodeList::Node& n : list.nodes)
         table.push_back({std::to_string(n.node), n.state,
                          n.up ? "yes" : "no, for " + time_text(n.away_seconds.value_or(0)), n.peer,
-                         n.zone.empty() ? "-" : n.zone, std::to_string(n.copies),
-                         std::to_string(n.leads), size_text(n.bytes)});
+                         place_text(n), std::to_string(n.copies), std::to_string(n.leads),
+                         size_text(n.bytes)});
     std::fputs(table_text(table).c_str(), stdout);
     for (const NodeList::Node& n : list.nodes)
         if (n.stuck || (n.bytes_left && n.copies))

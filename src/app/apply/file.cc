@@ -145,20 +145,11 @@ Mistakes add_object(File& file, const Kind& kind, const std::string& name, const
 }  // namespace
 
 const std::vector<Kind>& kinds() {
-    static const std::vector<Kind> kAll{role_kind(),
-                                        keyspace_kind(),
-                                        app_kind(),
-                                        user_kind(),
-                                        bucket_kind(),
-                                        topic_kind(),
-                                        vhost_kind(),
-                                        policy_kind(),
-                                        queue_kind(),
-                                        exchange_kind(),
-                                        proxy_kind("service"),
-                                        proxy_kind("route"),
-                                        proxy_kind("delivery"),
-                                        backup_kind()};
+    static const std::vector<Kind> kAll{
+        role_kind(),         placement_kind(),       keyspace_kind(), app_kind(),
+        user_kind(),         bucket_kind(),          topic_kind(),    vhost_kind(),
+        policy_kind(),       queue_kind(),           exchange_kind(), proxy_kind("service"),
+        proxy_kind("route"), proxy_kind("delivery"), backup_kind()};
     return kAll;
 }
 

@@ -81,6 +81,7 @@ const std::vector<Kind>& kinds();
 const Kind* find_kind(std::string_view name);
 
 Kind role_kind(), user_kind(), app_kind();
+Kind placement_kind();
 Kind keyspace_kind(), bucket_kind(), topic_kind(), backup_kind(), proxy_kind(const char* name);
 Kind vhost_kind(), policy_kind(), queue_kind(), exchange_kind();
 

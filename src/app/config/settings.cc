@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "base/units/units.h"
+#include "core/catalogue/regions.h"
 #include "edge/proxy/ingress/listeners.h"
 #include "edge/shared/feed/notifications.h"
 #include "facet/names/address.h"
@@ -37,6 +38,10 @@ constexpr std::string_view kAuto = "auto";
 Result<std::string> checked_token(std::string_view text) {
     if (!text.empty()) TRY(runtime::JoinToken::parse(text));
     return std::string(text);
+}
+
+Result<std::string> normal_tags(std::string_view text) {
+    return join_text(TRY(catalogue::labels_in(text)), ",");
 }
 
 Result<std::string> checked_trace_endpoint(std::string_view text) {
@@ -194,6 +199,9 @@ const Row kRows[] = {
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token from asterias init --secure or asterias secure token, with which a node with an empty directory joins a secured cluster; the value is never shown", AT(node.join_token), checked_token},
     {"Node", "apply", Kind::Text, 0, 0, "", kStart, "File for asterias apply, which the node applies at each start and on SIGHUP; it needs no login, and deletes no object", AT(apply)},
     {"Node", "zone", Kind::Text, 0, 0, "", kStart, "Rack or availability zone of the machine; the replicas of a keyspace are spread over zones", AT(node.zone)},
+    {"Node", "region", Kind::Text, 0, 0, "", kStart, "Region of the machine, such as eu-west; asterias placement decides which keyspaces lie there", AT(node.region), catalogue::region_in},
+    {"Node", "tags", Kind::Text, 0, 0, "", kStart, "Tags of the node, separated by commas, such as ssd; asterias placement can confine a keyspace to nodes with certain tags", AT(node.tags), normal_tags},
+    {"Node", "gateway", Kind::Flag, 0, 0, "", kStart, "Serve clients, but hold no replicas and run no jobs; a node that has replicas hands them over", AT(node.is_gateway)},
     {"Node", "replace", Kind::Number, 0, 65535, "", kStart, "Number of the node that this node replaces after a lost disk, or 0 for none; needs join and an empty directory", AT(replace)},
     {"Node", "shards", Kind::Number, 1, 64, "", kStart, "Number of event loops, each with its own thread; by default, an existing directory keeps its number and a new one gets a shard for each core; changing the number rewrites the journal at the start", AT(shards)},
     {"Node", "memory", Kind::Bytes, 0, 65536 * kGiB, "", kStart, "Memory of the node, without its jobs and PostgreSQL servers: at least 256MiB, or 0 for that of the container or machine; a small value lowers the defaults of the caches and buffers", AT(memory)},

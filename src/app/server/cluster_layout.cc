@@ -1,5 +1,8 @@
 #include "app/server/cluster_layout.h"
 
+#include "base/text.h"
+#include "core/catalogue/regions.h"
+#include "core/placement/fit.h"
 #include "service/execute/copies.h"
 #include "service/node/identity/keyspaces.h"
 #include "service/node/shard/options.h"
@@ -131,6 +134,24 @@ void ask_copies(node::NodeShard& member, GroupId group, Duration within, execute
     router.execute_in(router.catalogue().has_transactions ? group : GroupId(),
                       {execute::copies_question(catalogue::keyspace_of(group)), {}, within, {}},
                       std::move(done));
+}
+
+std::string sql_place_lines(const catalogue::Catalogue& known) {
+    const placement::Goal goal = goal_of(known, catalogue::kSqlGoal);
+    if (goal == placement::Goal() && regions_of(known).empty()) return {};
+    std::map<std::string, size_t> numbers;
+    const auto number_of = [&numbers](const std::string& name) {
+        return std::to_string(numbers.try_emplace(name, numbers.size() + 1).first->second);
+    };
+    std::vector<std::string> places;
+    for (const catalogue::Member& member : known.nodes) {
+        if (!placement::allows(goal, member.region, member.tags)) continue;
+        const bool is_at_home = !goal.home.empty() && member.region == goal.home;
+        const std::string region = is_at_home ? "0" : number_of(member.region);
+        places.push_back(to_string(member.node) + "/" + region + "/" + number_of(member.zone));
+    }
+    return "asterias_sql_places:" + join_text(places, ",") +
+           "\r\nasterias_sql_spreads:" + (placement::spreads(goal) ? "1" : "0") + "\r\n";
 }
 
 }  // namespace asterias::app

@@ -27,4 +27,9 @@ edge::Layout layout_of(node::NodeShard& member);
 std::vector<GroupId> groups_in_use(node::NodeShard& member);
 void ask_copies(node::NodeShard& member, GroupId group, Duration within, execute::Completion done);
 
+// Returns the lines of INFO from which PostgreSQL's replicas are placed, or none if no node has a
+// region and no goal applies. asterias_sql_places lists the allowed nodes as NODE/REGION/ZONE, with
+// numbers for the names. The region 0 is the home.
+std::string sql_place_lines(const catalogue::Catalogue& known);
+
 }  // namespace asterias::app

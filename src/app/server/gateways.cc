@@ -184,6 +184,7 @@ Gateways::Gateways(Parts parts)
     board_ =
         std::make_shared<edge_proxy::Board>(parts_.registry, parts_.settings.proxy.cache_bytes_max);
     board_->taken_ports = own_ports(parts_.settings);
+    board_->region = parts_.settings.node.region;
     parts_.node.cluster().diagnoser().add_source([this]() -> std::vector<admin::Finding> {
         const auto& first = opened_[0].gateway;
         if (!first) return {};
@@ -340,6 +341,7 @@ edge::About Gateways::about(ShardId shard) {
         std::string names;
         const auto known = member.known_catalogue();
         if (is_paused(*known)) out += "asterias_paused:1\r\n";
+        out += sql_place_lines(*known);
         for (const catalogue::Keyspace& keyspace : known->keyspaces)
             if (keyspace.id != catalogue::kDefault && !keyspace.owner && !keyspace.is_of_facet())
                 names += (names.empty() ? "" : ",") + keyspace.name;
@@ -491,6 +493,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
     if (shard == ShardId(0))
         host.settings.jobs = job_options(parts_.settings, parts_.settings_file,
                                          parts_.node.member(shard), parts_.runtime.shard(shard));
+    host.settings.dns.region = parts_.settings.node.region;
     host.settings.dns.advertised_host = parts_.settings.advertise;
     host.settings.kafka.advertised = broker_address(parts_.settings);
     host.settings.kafka.find_brokers = std::bind_front(&Gateways::find_brokers, this, shard);

@@ -1,4 +1,5 @@
 #include <map>
+#include <set>
 
 #include <gtest/gtest.h>
 
@@ -46,6 +47,21 @@ TEST(Balancer, FailuresEjectAtMostHalfAndASuccessEndsThat) {
     EXPECT_FALSE(balancer.has_fresh({&members[3], 1}, kStart));
     balancer.record(*members[0], Balancer::AttemptOutcome::Fine, {}, kStart);
     EXPECT_EQ(balancer.choose(Method::Hash, 0, {&members[3], 1}, kStart), members[0]);
+}
+
+TEST(Balancer, ANearInstanceIsChosenUntilItFails) {
+    Balancer balancer;
+    balancer.replace({{"far", "10.0.0.1", 80}, {"near", "10.0.0.2", 80, 1, true}});
+    const MemberPtr near = balancer.members()[1];
+    std::set<std::string> hashed;
+    for (uint64_t number = 0; number < 20; ++number) {
+        EXPECT_EQ(balancer.choose(Method::Fewest, number, {}, kStart), near);
+        EXPECT_EQ(balancer.choose(Method::RoundRobin, number, {&near, 1}, kStart)->id, "far");
+        hashed.insert(balancer.choose(Method::Hash, number, {}, kStart)->id);
+    }
+    EXPECT_EQ(hashed.size(), 2u);
+    balancer.record(*near, Balancer::AttemptOutcome::Unreachable, {}, kStart);
+    EXPECT_EQ(balancer.choose(Method::Fewest, 0, {}, kStart)->id, "far");
 }
 
 TEST(Breaker, OnlyATrialClosesIt) {

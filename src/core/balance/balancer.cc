@@ -48,7 +48,9 @@ bool Balancer::replace(const std::vector<MemberAddress>& places) {
                                  : std::make_shared<Member>(Member{place.id, place.host, place.port,
                                                                    stable_hash(place.id)}));
         members_.back()->weight = place.weight;
+        members_.back()->is_near = place.is_near;
     }
+    has_near_ = std::ranges::any_of(places, &MemberAddress::is_near);
     return has_new;
 }
 
@@ -87,8 +89,14 @@ const MemberPtr* Balancer::choose_among(Method method, uint64_t number, Fits fit
 MemberPtr Balancer::choose(Method method, uint64_t number, std::span<const MemberPtr> tried,
                            Instant now) {
     if (members_.empty()) return nullptr;
-    const MemberPtr* best =
-        choose_among(method, number, [&](const auto& one) { return is_fresh(one, tried, now); });
+    const MemberPtr* best = nullptr;
+    if (has_near_ && method != Method::Hash)
+        best = choose_among(method, number, [&](const auto& one) {
+            return one->is_near && is_fresh(one, tried, now);
+        });
+    if (!best)
+        best = choose_among(method, number,
+                            [&](const auto& one) { return is_fresh(one, tried, now); });
     if (!best)
         best = choose_among(method, number, [&](const auto& one) { return !is_tried(one, tried); });
     if (!best) best = choose_among(method, number, [](const auto&) { return true; });

@@ -5,6 +5,7 @@
 // 3. A success ends an ejection. After its time, one more failure renews it.
 // 4. A hash leads to the same instance on every node. When an instance comes or goes, only the
 //    hashes that lead to it move.
+// 5. The other methods choose a near instance, unless all of those are ejected or were tried.
 // Threading: one owner.
 #pragma once
 
@@ -22,6 +23,7 @@ enum class Method : uint8_t { Fewest, RoundRobin, Hash };
 struct MemberAddress {
     std::string id, host;
     uint16_t port = 0, weight = 1;
+    bool is_near = false;  // it is in the region of this node
 };
 
 // It outlives its registration for as long as a call has it.
@@ -34,6 +36,7 @@ struct Member {
     uint32_t failures = 0;  // in a row
     Instant ejected_until{};
     int64_t credit = 0;  // of the round robin
+    bool is_near = false;
 };
 using MemberPtr = std::shared_ptr<Member>;
 
@@ -63,6 +66,7 @@ private:
     const MemberPtr* choose_among(Method method, uint64_t number, Fits fits);
 
     std::vector<MemberPtr> members_;
+    bool has_near_ = false;
 };
 
 }  // namespace asterias::balance

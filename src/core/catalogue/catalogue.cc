@@ -10,8 +10,10 @@
 #include "core/catalogue/boundary.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/partitions.h"
+#include "core/catalogue/regions.h"
 #include "core/catalogue/rings.h"
 #include "core/catalogue/units.h"
+#include "core/placement/fit.h"
 #include "core/store/fence.h"
 #include "core/store/record.h"
 
@@ -371,7 +373,9 @@ Catalogue gone(const Catalogue& catalogue, KeyspaceId id) {
 }
 
 std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, uint32_t copies,
-                          kv::Facet facet) {
+                          std::string_view name) {
+    const kv::Facet facet = kv::facet_of(name);
+    const placement::Goal goal = goal_of(catalogue, name);
     struct Founded {
         size_t alike_on_shard = 0, alike = 0, all = 0;
         auto operator<=>(const Founded&) const = default;
@@ -390,21 +394,23 @@ std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, 
             }
         }
     }
-    if (active_nodes(catalogue) <= copies)
+    nodes = allowed_for(catalogue, name, std::move(nodes));
+    if (nodes_for(catalogue, goal) <= copies)
         for (const Member& member : catalogue.nodes)
-            if (member.active() && std::ranges::count(nodes, member.node, &Birth::node) == 0)
+            if (may_hold(member, goal) && std::ranges::count(nodes, member.node, &Birth::node) == 0)
                 nodes.push_back({member.node, static_cast<uint32_t>(member.life)});
-    std::map<std::string, size_t> taken;
-    const auto in_zone = [&](const Birth& b) -> size_t& {
+    std::vector<placement::Place> taken;
+    const auto place_of = [&](const Birth& b) {
         const Member* member = catalogue.find(b.node);
-        return taken[member ? member->zone : ""];
+        return member ? placement::Place{member->region, member->zone} : placement::Place();
     };
     std::vector<Birth> chosen;
     while (chosen.size() < copies && !nodes.empty()) {
         const auto best = std::ranges::min_element(nodes, {}, [&](const Birth& b) {
-            return std::tuple(in_zone(b), replicas[b.node], b.node);
+            return std::tuple(misfit_of(goal, placement::minority_of(copies), place_of(b), taken),
+                              replicas[b.node], b.node);
         });
-        ++in_zone(*best);
+        taken.push_back(place_of(*best));
         chosen.push_back(*best);
         nodes.erase(best);
     }

@@ -29,6 +29,7 @@
 #include "base/result.h"
 #include "core/catalogue/limits.def"
 #include "core/dial/dial.h"
+#include "core/placement/goal.h"
 #include "core/store/facet.h"
 #include "core/store/level.h"
 #include "core/store/slot.h"
@@ -154,6 +155,7 @@ enum class NodeState : uint8_t {
     Active = 1,
     Draining = 2,  // its copies move to other nodes, and it gets no new ones
     Leaving = 3,   // the same, and it is removed when it has none
+    Gateway = 4,   // like Draining, but it goes on serving clients; needs kv::Level::Histories
 };
 
 // An entry of the address book.
@@ -165,6 +167,9 @@ struct Member {
     NodeState state = NodeState::Active;
     uint64_t life = 0;    // how often an empty directory took its place
     uint32_t shards = 1;  // the node enters its real number from Level::Packs on
+    // The node enters these two from Level::Histories on.
+    std::string region{};
+    std::vector<std::string> tags{};  // ascending
     bool active() const { return state == NodeState::Active; }
     bool operator==(const Member&) const = default;
 };
@@ -202,7 +207,8 @@ struct Catalogue {
     uint32_t system_copies = 0;
     bool system_pinned = false;
     ClusterSettings settings{};
-    std::map<Section, Bytes> sections{};  // none is empty
+    std::map<Section, Bytes> sections{};             // none is empty
+    std::map<std::string, placement::Goal> goals{};  // by name (regions.h)
     bool operator==(const Catalogue&) const = default;
 
     Bytes section(Section which) const;  // empty if there is none
@@ -293,12 +299,13 @@ Catalogue changed(const Catalogue& catalogue);
 // Requires: the catalogue has it.
 Keyspace& in(Catalogue& catalogue, KeyspaceId id);
 
-// Returns the founders of a new group, chosen from the connected `nodes`: in as many zones as
-// possible, and then those on which the fewest groups were founded. For a bulk `facet`, only the
-// groups of its kind count, and first those on the same shard. If the group needs every active
-// node, the others are founders too, so each has its replica as soon as it is back.
+// Returns the founders of a new group of the keyspace `name`, chosen from those of the connected
+// `nodes` that its goal allows. They fit the goal as well as possible, and then have founded the
+// fewest groups. For a bulk facet, only the groups of its kind count, and first those on the same
+// shard. If the group needs every allowed node, the others are founders too, so each has its
+// replica as soon as it is back.
 std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, uint32_t copies,
-                          kv::Facet facet = kv::Facet::None);
+                          std::string_view name = {});
 
 std::string_view word_of(State state);
 std::string_view word_of(Tenure tenure);

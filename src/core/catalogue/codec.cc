@@ -18,8 +18,53 @@ constexpr uint32_t kBytesMax = 1, kEvict = 2, kRestore = 8, kHistoryMs = 9, kHis
 constexpr uint32_t kOwner = 11, kFirstSlot = 12, kEndSlot = 13, kTenure = 14, kRetiredAt = 15,
                    kPartitions = 16, kEntriesBefore = 24;
 constexpr uint32_t kMode = 25, kTerms = 26, kRing = 27;
-constexpr uint32_t kLevel = 1;
+constexpr uint32_t kLevel = 1, kRegions = 64;  // the tags between these are those of sections
 constexpr uint8_t kMove = 1, kForce = 2, kServed = 4, kChosen = 8, kPinned = 16;
+
+// The field kRegions, which is written only if a node or a keyspace needs it.
+struct Regions {
+    struct Labels {
+        NodeId node{};
+        std::string region{};
+        std::vector<std::string> tags{};
+        WIRE_FIELDS(node, region, tags)
+    };
+    struct NamedGoal {
+        std::string name{};
+        placement::Goal goal{};
+        WIRE_FIELDS(name, goal)
+    };
+    std::vector<Labels> nodes{};
+    std::vector<NamedGoal> goals{};
+    WIRE_FIELDS(nodes, goals)
+};
+
+void write_regions(wire::Writer& out, const Catalogue& c) {
+    Regions regions;
+    for (const Member& m : c.nodes)
+        if (!m.region.empty() || !m.tags.empty())
+            regions.nodes.push_back({m.node, m.region, m.tags});
+    for (const auto& [name, goal] : c.goals)
+        regions.goals.push_back({name, goal});
+    if (!regions.nodes.empty() || !regions.goals.empty())
+        wire::field(out, kRegions, members::encode(regions).view());
+}
+
+bool read_regions(const Bytes& field, Catalogue& c) {
+    auto regions = members::decode<Regions>(field);
+    if (!regions) return false;
+    for (Regions::Labels& labels : regions->nodes) {
+        const auto member = std::ranges::find(c.nodes, labels.node, &Member::node);
+        if (member == c.nodes.end()) return false;
+        member->region = std::move(labels.region);
+        member->tags = std::move(labels.tags);
+    }
+    for (Regions::NamedGoal& named : regions->goals) {
+        if (named.goal.survives > placement::Survival::Region) return false;
+        c.goals[named.name] = std::move(named.goal);
+    }
+    return true;
+}
 
 bool plausible(const Catalogue& c) {
     if (c.keyspaces.empty() || c.keyspaces.front().id != kDefault ||
@@ -122,12 +167,16 @@ bool read_fields(wire::Reader& reader, Keyspace& k) {
     return fields.ok();
 }
 
-Result<void> read_rest(const Bytes& rest, Catalogue& c) {
+// Returns the field kRegions, which can be read only after the nodes.
+Result<Bytes> read_rest(const Bytes& rest, Catalogue& c) {
+    Bytes regions;
     wire::Fields fields(rest);
     uint64_t level = 0;
     while (fields.next()) {
         if (fields.id() == kLevel)
             level = fields.number();
+        else if (fields.id() == kRegions)
+            regions = fields.body();
         else if (fields.id() > kLevel && fields.id() <= static_cast<uint32_t>(kLastSection))
             c.sections[static_cast<Section>(fields.id())] = fields.body();
     }
@@ -138,7 +187,7 @@ Result<void> read_rest(const Bytes& rest, Catalogue& c) {
                     "a newer version of asterias was released for this cluster (asterias upgrade "
                     "finalize). Start this node with that version");
     c.level = static_cast<kv::Level>(level);
-    return {};
+    return regions;
 }
 
 Keyspace read_keyspace(wire::Reader& reader, uint8_t format) {
@@ -197,7 +246,7 @@ void read_nodes(wire::Reader& in, Catalogue& c) {
         if (c.level >= kv::Level::Packs) m.shards = in.u16();
         const NodeId before = c.nodes.empty() ? NodeId() : c.nodes.back().node;
         if (m.node <= before || m.node >= c.next_node || c.nodes.size() == kNodesMax ||
-            m.state < NodeState::Active || m.state > NodeState::Leaving || m.shards == 0)
+            m.state < NodeState::Active || m.state > NodeState::Gateway || m.shards == 0)
             in.set_failed();
         c.nodes.push_back(std::move(m));
     }
@@ -232,6 +281,7 @@ Bytes encode(const Catalogue& c) {
         wire::field(rest, kLevel, static_cast<uint64_t>(c.level));
         for (const auto& [which, bytes] : c.sections)
             wire::field(rest, static_cast<uint32_t>(which), bytes.view());
+        write_regions(rest, c);
         out.bytes(rest.take().view());
         write_nodes(out, c);
     }
@@ -257,8 +307,10 @@ Result<Catalogue> decode_catalogue(const Bytes& bytes) {
         r.why = reader.bytes().str();
         c.refusals.push_back(std::move(r));
     }
-    if (format != kFirstFormat && reader.ok()) TRY(read_rest(reader.bytes(), c));
+    Bytes regions;
+    if (format != kFirstFormat && reader.ok()) regions = TRY(read_rest(reader.bytes(), c));
     if (format == kCodecFormat) read_nodes(reader, c);
+    if (!read_regions(regions, c)) reader.set_failed();
     if (!reader.ok() || !reader.at_end() || !plausible(c)) return fail(Errc::Corrupt, "catalogue");
     return c;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "core/catalogue/regions.h"
 
 namespace asterias::catalogue {
 namespace {
@@ -127,6 +128,7 @@ uint32_t active_nodes(const Catalogue& catalogue) {
 
 std::string_view word_of(NodeState state) {
     if (state == NodeState::Active) return "active";
+    if (state == NodeState::Gateway) return "gateway";
     return state == NodeState::Draining ? "draining" : "leaving";
 }
 
@@ -144,8 +146,9 @@ Result<Catalogue> joined(const Catalogue& catalogue, Member member) {
                                         "take the place of an old one (--replace)");
     member.node = next.next_node;
     ++next.next_node.value;
+    const bool holds_replicas = member.active();
     next.nodes.push_back(std::move(member));
-    follow_nodes(next);
+    if (holds_replicas) follow_nodes(next);
     return next;
 }
 
@@ -189,6 +192,9 @@ Result<Catalogue> with_copies(const Catalogue& catalogue, std::string_view name,
                     std::to_string(copies) +
                         " replicas need as many active nodes, and the cluster has " +
                         std::to_string(active) + ". First add nodes: asterias serve --join HOST");
+    if (const placement::Goal goal = goal_of(next, name); copies > nodes_for(next, goal))
+        return fail(Errc::Conflict, "keyspace " + std::string(name) +
+                                        " would miss its goal: " + obstacle_to(next, goal, copies));
     for (Keyspace& k : next.keyspaces) {
         if (k.owner_or_self() != owner) continue;
         k.copies_chosen = copies != 0;
@@ -223,7 +229,12 @@ bool is_pinned(const Catalogue& catalogue, GroupId group) {
 uint32_t wanted_copies(const Catalogue& catalogue, GroupId group) {
     const Keyspace* k = catalogue.of(group);
     // The group of an AP keyspace has no keys, but is needed to remove or replace a node.
-    return k && k->settings.mode != dial::Mode::Ap ? k->copies : catalogue.system_copies;
+    if (k && k->settings.mode != dial::Mode::Ap) return k->copies;
+    // Three replicas may meet a goal for which five have too few nodes.
+    const placement::Goal goal = goal_of(catalogue, k ? k->name : "system");
+    const bool is_too_many =
+        goal != placement::Goal() && !obstacle_to(catalogue, goal, catalogue.system_copies).empty();
+    return is_too_many ? std::min(catalogue.system_copies, kUsualCopies) : catalogue.system_copies;
 }
 
 }  // namespace asterias::catalogue

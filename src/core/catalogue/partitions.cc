@@ -4,6 +4,7 @@
 #include <span>
 
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/regions.h"
 
 namespace asterias::catalogue {
 namespace {
@@ -48,7 +49,8 @@ Result<std::vector<Birth>> members_for(const Catalogue& catalogue, const Keyspac
                                        std::vector<Birth> nodes) {
     // If choose() returns too few members, the balancer adds the others.
     const size_t least = std::min(owner.copies, active_nodes(catalogue)) / 2 + 1;
-    if (nodes.size() >= least) return choose(catalogue, std::move(nodes), owner.copies);
+    nodes = allowed_for(catalogue, owner.name, std::move(nodes));
+    if (nodes.size() >= least) return choose(catalogue, std::move(nodes), owner.copies, owner.name);
     return fail(Errc::Unavailable, "too few nodes are connected for new partitions of keyspace " +
                                        owner.name + ". Start the others");
 }

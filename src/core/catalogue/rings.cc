@@ -5,6 +5,7 @@
 
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/partitions.h"
+#include "core/catalogue/regions.h"
 
 namespace asterias::catalogue {
 namespace {
@@ -121,10 +122,13 @@ Catalogue with_wanted_ring(const Catalogue& catalogue, KeyspaceId owner,
     Catalogue next = changed(catalogue);
     Keyspace& k = in(next, owner);
     Ring& ring = k.ring;
+    // A ring never shrinks below its owners to meet a goal.
+    placement::Goal goal = goal_of(next, k.name);
+    if (nodes_for(next, goal) < k.copies) goal = {};
     for (RingCopy& copy : ring.copies)
-        if (is_in_next(copy) && (is_lost(next, copy) || !next.find(copy.node)->active()))
+        if (is_in_next(copy) && (is_lost(next, copy) || !may_hold(*next.find(copy.node), goal)))
             copy.standing = copy.standing == Standing::Member ? Standing::Leaving : Standing::Left;
-    for (const Birth birth : connected) {
+    for (const Birth birth : allowed_for(next, k.name, connected)) {
         const auto is_there = [birth](const RingCopy& copy) {
             return copy.node == birth.node && is_in_next(copy);
         };

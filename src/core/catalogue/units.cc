@@ -4,6 +4,7 @@
 #include <bitset>
 
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/regions.h"
 
 namespace asterias::catalogue {
 namespace {
@@ -146,8 +147,8 @@ Wish wish_for_bulk_group(const Catalogue& catalogue, Facet group) {
 Catalogue with_bulk_groups(Catalogue catalogue, Facet kind, const std::vector<Birth>& nodes) {
     for (const Facet group : missing_bulk_groups(catalogue, kind)) {
         Wish wish = wish_for_bulk_group(catalogue, group);
-        if (nodes.size() <= wish.copies / 2) break;
-        wish.members = choose(catalogue, nodes, wish.copies, group);
+        if (allowed_for(catalogue, wish.name, nodes).size() <= wish.copies / 2) break;
+        wish.members = choose(catalogue, nodes, wish.copies, wish.name);
         auto next = with(catalogue, wish);
         if (!next) break;
         catalogue = std::move(*next);

@@ -24,7 +24,7 @@ struct Units : testing::Test {
         }
     }
     Result<Catalogue> with_keyspace(const std::string& name) const {
-        return with(c, Wish{name, 3, false, choose(c, connected, 3, kv::facet_of(name))});
+        return with(c, Wish{name, 3, false, choose(c, connected, 3, name)});
     }
     void create(const std::string& name) { c = with_keyspace(name).value(); }
     void grow(Facet kind) { c = with_bulk_groups(c, kind, connected); }

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "base/mutant.h"
+#include "core/placement/fit.h"
 
 namespace asterias::placement {
 namespace {
@@ -16,6 +17,7 @@ constexpr double kBytesLeast = 64 * 1024 * 1024, kLoadLeast = 1000;
 // A move evens two nodes out if they differ by more than its weight. The margin keeps estimates
 // that waver from moving a copy to and fro.
 constexpr double kMargin = 1.25;
+constexpr uint64_t kJitterMicros = 5000;
 
 // The parts of a weight are evened out each by itself, so that empty groups do not make up for
 // full ones.
@@ -95,8 +97,10 @@ public:
         for (const Group& g : view_.groups)
             if (g.changing && !g.refused && is_hopeless(g, busy && repair))
                 return Move{Kind::Remove, g.id, g.learner, {}, Reason::GivenUp};
+        if (repair && !busy) return repair;
+        for (const Group& g : view_.groups)
+            if (auto move = return_home(g)) return move;
         if (busy) return std::nullopt;
-        if (repair) return repair;
         if (!std::ranges::all_of(view_.groups, all_heard)) return std::nullopt;
         if (view_.spread_copies)
             if (auto move = spread_copies()) return move;
@@ -105,11 +109,13 @@ public:
     }
 
     std::optional<Move> way_off(const Group& g, NodeId from) {
-        const Reason reason = is_active(from) ? Reason::Lost : Reason::Drain;
+        const Reason reason = !is_active(from)      ? Reason::Drain
+                              : is_allowed(g, from) ? Reason::Lost
+                                                    : Reason::Goal;
         size_t stay = 0;
         bool heard = true;
         for (const Voter& v : g.voters) {
-            if (v.node == from || must_go(v)) continue;
+            if (v.node == from || must_go(g, v)) continue;
             ++stay;
             heard &= v.heard;
         }
@@ -126,11 +132,12 @@ public:
         if (!g.learner) return std::nullopt;
         if (!g.retiring)
             return Move{Kind::Add, g.id, {}, g.learner, g.pinned ? Reason::Hand : Reason::TooFew};
-        const bool wider = in_zone_of(g, g.learner, g.retiring) < in_zone_of(g, g.retiring, {}) - 1;
+        const bool is_better = rank(g, g.learner, g.retiring) < rank(g, g.retiring, g.retiring);
         const Reason reason = !is_active(g.retiring)                 ? Reason::Drain
                               : presence(g.retiring) != Presence::Up ? Reason::Lost
+                              : !is_allowed(g, g.retiring)           ? Reason::Goal
                               : g.pinned                             ? Reason::Hand
-                              : wider                                ? Reason::Zones
+                              : is_better                            ? reason_to_spread(g)
                                                                      : Reason::Weight;
         return Move{Kind::Replace, g.id, g.retiring, g.learner, reason};
     }
@@ -161,8 +168,23 @@ private:
         const Node* n = view_.find(node);
         return n && n->active;
     }
-    bool must_go(const Voter& v) const {
-        return !is_active(v.node) || (presence(v.node) == Presence::Lost && !v.heard);
+    bool is_allowed(const Group& g, NodeId node) const {
+        const Node* n = view_.find(node);
+        return !n || g.allows(*n);
+    }
+    bool is_at_home(const Group& g, NodeId node) const {
+        return g.goal.home.empty() || place_of(node).region == g.goal.home;
+    }
+    Place place_of(NodeId node) const {
+        const Node* n = view_.find(node);
+        return n ? Place{n->region, n->zone} : Place{};
+    }
+    static Reason reason_to_spread(const Group& g) {
+        return g.goal == Goal() ? Reason::Zones : Reason::Goal;
+    }
+    bool must_go(const Group& g, const Voter& v) const {
+        return !is_active(v.node) || !is_allowed(g, v.node) ||
+               (presence(v.node) == Presence::Lost && !v.heard);
     }
     static bool is_pinned(const Group& g) {
         return g.pinned || std::ranges::any_of(g.voters, &Voter::witness);
@@ -174,37 +196,48 @@ private:
     // Another leader would have to send the snapshot from its start.
     static bool is_sending(const Group& g, NodeId node) { return node == g.leader && g.sent > 0; }
 
-    // The voters that share the zone of `node`.
-    ptrdiff_t in_zone_of(const Group& g, NodeId node, NodeId without) const {
-        const Node* own = view_.find(node);
-        return std::ranges::count_if(g.voters, [&](const Voter& v) {
-            const Node* other = view_.find(v.node);
-            return v.node != without && own && other && other->zone == own->zone;
-        });
+    // Ranks a node for the replica that is now on `without`. The second part is the round trip from
+    // the home. It counts less in the present region, so that no replica follows the jitter.
+    using Rank = std::pair<Misfit, uint64_t>;
+    Rank rank(const Group& g, NodeId node, NodeId without) const {
+        std::vector<Place> others;
+        for (const Voter& v : g.voters)
+            if (v.node != without && view_.find(v.node)) others.push_back(place_of(v.node));
+        const Place place = place_of(node);
+        uint64_t distance =
+            g.goal.home.empty() ? 0 : view_.round_trip_us(g.goal.home, std::string(place.region));
+        if (place.region == place_of(without).region)
+            distance -= std::min(distance, distance / 4 + kJitterMicros);
+        else if (distance == 0 && !is_at_home(g, node))
+            distance = UINT64_MAX;  // not measured
+        return {misfit_of(g.goal, minority_of(g.wanted), place, others), distance};
     }
 
     // The nodes that can take a copy, the best one first.
     std::vector<NodeId> targets(const Group& g, NodeId without) {
-        std::vector<std::tuple<ptrdiff_t, double, NodeId>> ranked;
+        std::vector<std::tuple<Rank, double, NodeId>> ranked;
         for (const Node& n : view_.nodes)
-            if (n.active && n.up() && g.room_on(n) > room_for(g) && !g.holds(n.id))
-                ranked.emplace_back(in_zone_of(g, n.id, without), copies_.beside(g, n.id), n.id);
+            if (n.active && n.up() && g.room_on(n) > room_for(g) && !g.holds(n.id) && g.allows(n))
+                ranked.emplace_back(rank(g, n.id, without), copies_.beside(g, n.id), n.id);
         std::ranges::sort(ranked);
         std::vector<NodeId> nodes;
         nodes.reserve(ranked.size());
-        for (const auto& rank : ranked)
-            nodes.push_back(std::get<NodeId>(rank));
+        for (const auto& one : ranked)
+            nodes.push_back(std::get<NodeId>(one));
         return nodes;
     }
 
     NodeId heir(const Group& g) {
         if (is_sending(g, g.leader)) return {};
+        const auto order = [&](NodeId node) {
+            return std::pair(!is_at_home(g, node), leads_.beside(g, node));
+        };
         NodeId best;
         for (const Voter& v : g.voters) {
             const Node* n = view_.find(v.node);
             if (v.node == g.leader || !v.heard || v.witness || !n) continue;
-            if (!n->active || !n->up() || !n->may_lead) continue;
-            if (!best || leads_.beside(g, v.node) < leads_.beside(g, best)) best = v.node;
+            if (!n->active || !n->up() || !n->may_lead || !g.allows(*n)) continue;
+            if (!best || order(v.node) < order(best)) best = v.node;
         }
         return best;
     }
@@ -212,7 +245,7 @@ private:
     bool is_hopeless(const Group& g, bool repair_waits) const {
         const auto move = under_way(g);
         if (!move) return false;
-        if (!is_active(g.learner)) return true;
+        if (!is_active(g.learner) || !is_allowed(g, g.learner)) return true;
         if (move->reason == Reason::Hand) return false;
         // The leader decides how long an interrupted snapshot is worth waiting for.
         if (presence(g.learner) >= (g.sent > 0 ? Presence::Lost : Presence::Away)) return true;
@@ -220,10 +253,10 @@ private:
         return repair_waits && (move->reason == Reason::Zones || move->reason == Reason::Weight);
     }
 
-    // The most urgent first: copies that are gone, missing, to be drained, or too many.
+    // The most urgent first: copies that are gone, missing, to be drained, too many, or misplaced.
     std::optional<Move> next_repair() {
         for (const auto step : {&Planner::replace_silent, &Planner::add, &Planner::hand_over,
-                                &Planner::drain, &Planner::trim})
+                                &Planner::drain, &Planner::trim, &Planner::meet_goal})
             for (const Group& g : view_.groups)
                 if (may_move(g))
                     if (auto move = (this->*step)(g)) return move;
@@ -231,7 +264,7 @@ private:
     }
     std::optional<Move> replace_silent(const Group& g) {
         for (const Voter& v : g.voters)
-            if (must_go(v) && !v.heard)
+            if (must_go(g, v) && !v.heard)
                 if (auto move = way_off(g, v.node)) return move;
         return std::nullopt;
     }
@@ -249,17 +282,43 @@ private:
     }
     std::optional<Move> drain(const Group& g) {
         for (const Voter& v : g.voters)
-            if (must_go(v) && !is_sending(g, v.node))
+            if (must_go(g, v) && !is_sending(g, v.node))
                 if (auto move = way_off(g, v.node)) return move;
         return std::nullopt;
     }
     std::optional<Move> trim(const Group& g) {
         if (is_pinned(g) || g.voters.size() <= g.wanted) return std::nullopt;
         const Voter& worst = *std::ranges::max_element(g.voters, {}, [&](const Voter& v) {
-            return std::tuple(!v.heard, in_zone_of(g, v.node, {}), v.node != g.leader,
+            return std::tuple(!v.heard, rank(g, v.node, v.node), v.node != g.leader,
                               copies_.beside(g, v.node), v.node);
         });
         return Move{Kind::Remove, g.id, worst.node, {}, Reason::TooMany};
+    }
+    std::optional<Move> meet_goal(const Group& g) {
+        return g.goal == Goal() || !all_heard(g) ? std::nullopt : improve(g);
+    }
+
+    // Moves the replica that suits least, of those for which a better node exists.
+    std::optional<Move> improve(const Group& g) {
+        std::optional<Move> best;
+        std::pair<Rank, bool> worst;
+        for (const Voter& v : g.voters) {
+            const std::pair before(rank(g, v.node, v.node), v.node != g.leader);
+            if (is_pinned(g) || is_sending(g, v.node) || before.first == Rank()) continue;
+            if (best && before <= worst) continue;
+            const auto to = targets(g, v.node);
+            if (to.empty() || rank(g, to.front(), v.node) >= before.first) continue;
+            best = Move{Kind::Replace, g.id, v.node, to.front(), reason_to_spread(g)};
+            worst = before;
+        }
+        return best;
+    }
+
+    std::optional<Move> return_home(const Group& g) {
+        if (!may_move(g) || !g.may_return || is_at_home(g, g.leader)) return std::nullopt;
+        const NodeId to = heir(g);
+        if (!to || !is_at_home(g, to) || !view_.find(to)->is_steady) return std::nullopt;
+        return Move{Kind::Transfer, g.id, g.leader, to, Reason::Goal};
     }
 
     std::optional<Move> spread_copies() {
@@ -267,20 +326,18 @@ private:
         double best_gain = 0;
         for (const Group& g : view_.groups) {
             if (!may_move(g) || is_pinned(g)) continue;
+            if (auto move = improve(g)) return move;
             for (const Voter& v : g.voters) {
                 if (is_sending(g, v.node)) continue;
                 const auto to = targets(g, v.node);
                 if (to.empty()) break;
-                const auto before = in_zone_of(g, v.node, v.node);
-                const auto after = in_zone_of(g, to.front(), v.node);
-                Move move{Kind::Replace, g.id, v.node, to.front(), Reason::Zones};
-                if (after < before) return move;
+                if (rank(g, to.front(), v.node) > rank(g, v.node, v.node)) continue;
+                const Move move{Kind::Replace, g.id, v.node, to.front(), Reason::Weight};
                 const double weight = copies_.of(g);
                 const double surplus = copies_.beside(g, v.node) - copies_.beside(g, move.to);
                 double gain = weight * (surplus - kMargin * weight);
                 if (v.node == g.leader) gain /= 2;  // clients notice a change of leader
-                if (after > before || gain <= best_gain) continue;
-                move.reason = Reason::Weight;
+                if (gain <= best_gain) continue;
                 best = move;
                 best_gain = gain;
             }
@@ -293,7 +350,7 @@ private:
         double best_gain = 0;
         for (const Group& g : view_.groups) {
             const NodeId to = may_move(g) && !g.resting ? heir(g) : NodeId();
-            if (!to) continue;
+            if (!to || (!is_at_home(g, to) && is_at_home(g, g.leader))) continue;
             const double weight = lead_weight(g);
             const double surplus = leads_.beside(g, g.leader) - leads_.beside(g, to);
             const double gain = weight * (surplus - kMargin * weight);
@@ -345,8 +402,10 @@ std::string because(const Group& group, const Move& move) {
             return "the keyspace should have " + copies(group.wanted);
         case Reason::Drain:
             return name_of(move.from) + " is being drained";
+        case Reason::Goal:
+            return "its goal is " + options_of(group.goal);
         case Reason::Zones:
-            return name_of(move.from) + " shares its zone with another replica";
+            return name_of(move.from) + " shares its zone or region with another replica";
         case Reason::Weight:
             return name_of(move.from) + " has more data and load";
         case Reason::Leaders:
@@ -379,6 +438,10 @@ std::vector<const Group*> stuck_on(const View& view, NodeId node) {
 
 bool Report::votes(NodeId node) const {
     return std::ranges::find(voters, node, &Voter::node) != voters.end();
+}
+
+bool Group::allows(const Node& node) const {
+    return placement::allows(goal, node.region, node.tags);
 }
 
 const Node* View::find(NodeId node) const {
@@ -441,24 +504,27 @@ std::string obstacle(const View& view, NodeId node) {
     const Group& g = *stuck.front();
     const Node* roomiest = nullptr;
     for (const Node& n : view.nodes)
-        if (n.active && n.up() && !g.holds(n.id) &&
+        if (n.active && n.up() && !g.holds(n.id) && g.allows(n) &&
             (!roomiest || g.room_on(n) > g.room_on(*roomiest)))
             roomiest = &n;
     return "no node can take the replica of " + g.name + " from " + name_of(node) + ": " +
-           (roomiest
-                ? lack_of_room(*roomiest, g) + ". Make room there, or"
-                : "each other node already has a replica, is down or is being drained. Start or") +
+           (roomiest ? lack_of_room(*roomiest, g) + ". Make room there, or"
+            : g.goal.regions.empty() && g.goal.tags.empty()
+                ? "each other node already has a replica, is down or is being drained. Start or"
+                : "its goal is " + options_of(g.goal) +
+                      ", and no other such node is up. Start or") +
            " add a node (asterias serve --join HOST)";
 }
 
 std::vector<std::string> explain(const View& view, const Group& g) {
     if (!g.leader) return {"The keyspace has no leader, so its replicas cannot move."};
     std::string where;
-    std::map<std::string, size_t> zones;
+    std::map<std::string, size_t> zones;  // with their regions
     for (const Voter& v : g.voters) {
         const Node* node = view.find(v.node);
-        const std::string zone = node ? node->zone : "";
-        ++zones[zone];
+        std::string zone = node ? node->zone : "";
+        if (node && !node->region.empty()) zone = node->region + (zone.empty() ? "" : "/") + zone;
+        if (node && !node->zone.empty()) ++zones[zone];
         where +=
             (where.empty() ? "" : ", ") + name_of(v.node) + (zone.empty() ? "" : " (" + zone + ")");
     }
@@ -466,9 +532,14 @@ std::vector<std::string> explain(const View& view, const Group& g) {
                                    name_of(g.leader) + " leads it. It should have " +
                                    copies(g.wanted) + "."};
     for (const auto& [zone, voters] : zones)
-        if (!zone.empty() && 2 * voters >= g.voters.size())
+        if (2 * voters >= g.voters.size())
             words.push_back("It stops if zone " + zone + " fails. To survive that, it needs " +
                             "three replicas in three zones.");
+    if (g.goal != Goal()) {
+        const std::string missed = shortfall(view, g);
+        words.push_back("Its goal is " + options_of(g.goal) +
+                        (missed.empty() ? ", which is met." : ", but " + missed + "."));
+    }
     const auto next = next_move(view);
     if (const auto move = under_way(view, g))
         words.push_back("In progress: " + describe(view, *move) + ".");

@@ -6,14 +6,17 @@
 // 2. A group has one move at a time, and no more replicas move at once than the caller allows.
 // 3. If only the moves change the view, the number of moves is finite.
 // 4. A leader that is sending a snapshot keeps its leadership and its replica.
+// 5. No replica is added on a node that the goal of its group does not allow.
 // Threading: values.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/ids.h"
+#include "core/placement/goal.h"
 #include "core/placement/limits.def"
 #include "wire/members.h"
 
@@ -35,6 +38,9 @@ struct Node {
     uint64_t room = UINT64_MAX;  // free bytes, or 0 if the node is full or damaged
     uint32_t shards = 1;         // a group runs on the shard `id % shards`
     uint64_t bulk_room = 0;      // free bytes on further disks, which only bulk groups can use
+    std::string region{};
+    std::vector<std::string> tags{};  // ascending
+    bool is_steady = true;  // it has been up for long enough that leaders may return to it
     bool up() const { return presence == Presence::Up; }
 };
 
@@ -71,7 +77,10 @@ struct Group : Report {
     // also balanced over the shards of the nodes.
     uint32_t pool = 0;
     bool is_bulk = false;
+    Goal goal{};
+    bool may_return = true;  // the leader may move to the home now
 
+    bool allows(const Node& node) const;
     uint64_t room_on(const Node& node) const {
         return node.room + (is_bulk && node.room > 0 ? node.bulk_room : 0);
     }
@@ -82,10 +91,27 @@ struct View {
     std::vector<Group> groups;
     // These allow moves whose only purpose is to balance replicas or leaders.
     bool spread_copies = true, spread_leaders = true;
+    // Between two regions, whose names are ascending.
+    std::map<std::pair<std::string, std::string>, uint64_t> round_trips_us{};
+
     const Node* find(NodeId node) const;
+    // Returns 0 within a region, and if the distance was not measured.
+    uint64_t round_trip_us(const std::string& one, const std::string& other) const;
 };
 
-enum class Reason : uint8_t { Lost, TooFew, Drain, TooMany, Zones, Weight, Leaders, GivenUp, Hand };
+// The reasons before Zones are those of necessary moves.
+enum class Reason : uint8_t {
+    Lost,
+    TooFew,
+    Drain,
+    TooMany,
+    Goal,
+    Zones,
+    Weight,
+    Leaders,
+    GivenUp,
+    Hand
+};
 
 struct Move {
     enum class Kind : uint8_t { Add, Remove, Replace, Transfer };
@@ -112,5 +138,15 @@ std::string describe(const View& view, const Move& move);
 std::string obstacle(const View& view, NodeId node);
 // Returns sentences that explain where the group's replicas are, and why.
 std::vector<std::string> explain(const View& view, const Group& group);
+// Says in which way the group misses its goal now, or returns an empty text.
+std::string shortfall(const View& view, const Group& group);
+
+// The round trips that the commands of clients in one region need.
+struct Distances {
+    uint64_t leader_us = 0;                // from that region
+    uint64_t majority_us = 0, all_us = 0;  // from the leader, to the replicas that it hears
+    bool has_replica = false;              // in that region
+};
+Distances distances_of(const View& view, const Group& group, const std::string& region);
 
 }  // namespace asterias::placement

@@ -1,6 +1,7 @@
 #include "core/placement/placement.h"
 
 #include <algorithm>
+#include <numeric>
 #include <set>
 
 #include <gtest/gtest.h>
@@ -319,6 +320,74 @@ TEST(Placement, MovesEndWithAllCopiesOnGoodNodesInDifferentZones) {
             EXPECT_EQ(zones.size(), std::min(g.wanted, 3u));
         }
     }
+}
+
+// Five regions lie on a line, 20 ms apart. Each has four nodes in three zones.
+View drawn_over_regions(Prng& prng) {
+    std::vector<uint64_t> nodes(20);
+    std::iota(nodes.begin(), nodes.end(), 1);
+    std::vector<std::vector<uint64_t>> groups(prng.between(1, 8));
+    for (auto& members : groups) {
+        prng.shuffle(nodes);
+        members.assign(nodes.begin(), nodes.begin() + 3);
+    }
+    View view = view_of(nodes.size(), groups);
+    for (Node& node : view.nodes) {
+        node.region = std::to_string(node.id.value % 5);
+        node.zone = std::to_string(node.id.value % 3);
+    }
+    for (uint64_t one = 0; one < 5; ++one)
+        for (uint64_t other = one + 1; other < 5; ++other)
+            view.round_trips_us[{std::to_string(one), std::to_string(other)}] =
+                (other - one) * 20'000;
+    return view;
+}
+
+std::string regions_of(const View& view, const Group& g) {
+    std::string regions;
+    for (const Voter& v : g.voters)
+        regions += view.find(v.node)->region;
+    std::ranges::sort(regions);
+    return view.find(g.leader)->region + ":" + regions;
+}
+
+TEST(Placement, MovesEndWithEachGoalMetInTheNearestRegions) {
+    const std::tuple<Goal, uint32_t, std::string> kCases[] = {
+        {{"2", Survival::Region}, 3, "2:123"},
+        {{"0", Survival::Region}, 5, "0:00112"},
+        {{"4", Survival::Zone}, 3, "4:444"},
+        {{"1", Survival::Region, {"1", "3", "4"}}, 3, "1:134"}};
+    for (uint64_t seed = 1; seed <= 40; ++seed) {
+        SCOPED_TRACE(seed);
+        Prng prng(seed);
+        View view = drawn_over_regions(prng);
+        const auto case_of = [&](const Group& g) { return kCases[(seed + g.id.value) % 4]; };
+        for (Group& g : view.groups)
+            std::tie(g.goal, g.wanted, std::ignore) = case_of(g);
+        for (size_t made = 0; const auto move = next_move(view); make(view, *move)) {
+            ASSERT_LT(made++, 15 * view.groups.size());
+            ASSERT_TRUE(!move->to ||
+                        view.groups[move->group.value - 2].allows(*view.find(move->to)));
+        }
+        for (const Group& g : view.groups) {
+            EXPECT_EQ(regions_of(view, g), std::get<std::string>(case_of(g)));
+            EXPECT_EQ(shortfall(view, g), "");
+        }
+    }
+}
+
+TEST(Placement, AConfinedReplicaIsRebuiltNowhereElseAndALeaderWaitsForASteadyHome) {
+    View view = view_of(4, {{2, 1, 3}});
+    view.nodes[0].region = "eu";
+    view.nodes[1].region = view.nodes[2].region = "uk";
+    view.groups[0].goal = {.home = "eu", .regions = {"eu", "uk"}};
+    silence(view, 3, Presence::Lost);
+    view.nodes[0].is_steady = false;
+    EXPECT_EQ(step(view), "");
+    EXPECT_TRUE(obstacle(view, NodeId(3)).contains("no other such node is up"));
+    view.nodes[0].is_steady = true;
+    EXPECT_TRUE(step(view).starts_with("moving the lead of a from node 2 to node 1"));
+    EXPECT_EQ(step(view), "");
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/regions.h"
 #include "core/catalogue/rings.h"
 #include "core/recovery/plan.h"
 
@@ -31,10 +32,11 @@ void take_section(Catalogue& next, const Catalogue& source, Section which) {
 
 // The owners of a key follow from the numbers of the nodes, so a copy prefers the node with the
 // number that it has at the primary.
-RingCopy placed_copy(const Catalogue& own, const catalogue::Ring& ring, const RingCopy& wanted) {
+RingCopy placed_copy(const Catalogue& own, const Keyspace& k, const RingCopy& wanted) {
+    const placement::Goal goal = goal_of(own, k.name);
     const auto rank = [&](const catalogue::Member& m) {
-        return std::tuple(!m.active(), m.node != wanted.node,
-                          std::ranges::count(ring.copies, m.node, &RingCopy::node));
+        return std::tuple(!may_hold(m, goal), m.node != wanted.node,
+                          std::ranges::count(k.ring.copies, m.node, &RingCopy::node));
     };
     const catalogue::Member& home = *std::ranges::min_element(own.nodes, {}, rank);
     return {wanted.id, home.node, static_cast<uint32_t>(home.life), home.zone};
@@ -50,7 +52,7 @@ void follow_ring(const Catalogue& own, const catalogue::Ring& source, Keyspace& 
     });
     for (const RingCopy& wanted : source.copies)
         if (std::ranges::count(copies, wanted.id, &RingCopy::id) == 0)
-            copies.push_back(placed_copy(own, k.ring, wanted));
+            copies.push_back(placed_copy(own, k, wanted));
     std::ranges::sort(copies, {}, &RingCopy::id);
     std::set<NodeId> taken;
     for (RingCopy& copy : copies) {
@@ -62,7 +64,8 @@ void follow_ring(const Catalogue& own, const catalogue::Ring& source, Keyspace& 
     k.ring.next_owners = 0;
 }
 
-Keyspace placeholder(const Catalogue& own, const Keyspace& wanted,
+// `name` is that of the keyspace itself, or of the keyspace that it is a partition of.
+Keyspace placeholder(const Catalogue& own, const Keyspace& wanted, std::string_view name,
                      const std::vector<catalogue::Birth>& nodes) {
     const uint32_t active = catalogue::active_nodes(own);
     const bool has_choice = wanted.copies_chosen && wanted.copies <= active;
@@ -75,7 +78,7 @@ Keyspace placeholder(const Catalogue& own, const Keyspace& wanted,
                .copies_chosen = has_choice};
     k.settings.mode = wanted.settings.mode;
     const bool is_ring = k.settings.mode == dial::Mode::Ap;
-    k.members = choose(own, nodes, is_ring ? own.system_copies : k.copies, wanted.facet());
+    k.members = choose(own, nodes, is_ring ? own.system_copies : k.copies, name);
     return k;
 }
 
@@ -139,11 +142,14 @@ Result<Catalogue> with_groups_of(const Catalogue& own, const Catalogue& source,
                             "this site has dropped or divided keyspace " + wanted.name +
                                 ", which the primary still has. Run asterias site remove at the "
                                 "primary, and set the standby up again on empty directories");
-            if (nodes.empty()) return fail(Errc::Unavailable, "no active node is connected");
+            const std::string& name = source.find(wanted.owner_or_self())->name;
+            if (allowed_for(own, name, nodes).empty())
+                return fail(Errc::Unavailable,
+                            "no active node that may hold keyspace " + name + " is connected");
             // The name of a facet selects the engine of a group, so it cannot wait for its turn.
             if (wanted.is_of_facet())
                 std::erase_if(next.keyspaces, [&](const auto& k) { return k.name == wanted.name; });
-            Keyspace made = placeholder(next, wanted, nodes);
+            Keyspace made = placeholder(next, wanted, name, nodes);
             const auto at = std::ranges::upper_bound(next.keyspaces, wanted.id, {}, &Keyspace::id);
             next.keyspaces.insert(at, std::move(made));
         }

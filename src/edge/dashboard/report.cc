@@ -148,9 +148,9 @@ Result<Report> decode_report(const Bytes& text) {
     report.incarnation = status.number("incarnation");
     report.http = all.string("http");
     for (const auto& m : status.array("members")) {
-        report.members[m.number("node")] = {m.string("peer"), m.string("door"), m.string("state"),
-                                            m.string("zone"),
-                                            !m.has("connected") || m.boolean("connected")};
+        report.members[m.number("node")] = {
+            m.string("peer"), m.string("door"),   m.string("state"),
+            m.string("zone"), m.string("region"), !m.has("connected") || m.boolean("connected")};
     }
     for (const auto& group : status.array("groups"))
         report.copies[group.string("keyspace")] = copy_of(group);

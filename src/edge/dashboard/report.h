@@ -55,7 +55,7 @@ struct Counts {
 };
 
 struct Member {
-    std::string peer, redis, state, zone;
+    std::string peer, redis, state, zone, region;
     bool connected = true;
 };
 

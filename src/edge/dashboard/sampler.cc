@@ -165,6 +165,7 @@ json::Object node_json(const std::pair<const uint64_t, Sample::Node>& entry) {
         .add("health", kHealth[static_cast<size_t>(node.health)])
         .add("state", node.member.state)
         .add("zone", node.member.zone)
+        .add("region", node.member.region)
         .add("redis", node.member.redis)
         .add("http", node.http)
         .add("unreached", json::Array::of(node.unreached))

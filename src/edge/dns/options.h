@@ -13,6 +13,7 @@ struct Options : edge::DoorOptions {
     std::string style = "auto";      // dns-style
     std::string truncate = "auto";   // dns-truncate
     std::string datacenter = "dc1";  // datacenter
+    std::string region{};            // of this node
 };
 
 }  // namespace asterias::edge_dns

@@ -371,6 +371,10 @@ private:
         if (healthy.empty() && is_as_consul() && !directory().has_names_below(path.view()))
             return Rcode::NxDomain;
         const bool has_addresses = protocol_.empty() || (is_as_consul() && type_ != Type::Any);
+        if (const std::string& region = zone_.settings_.region;
+            !region.empty() && service->tagged.contains(region) &&
+            (has_addresses || type_ == Type::Srv))
+            return of_tag(*service, region);
         if (has_addresses && asks_for_address() && !healthy.empty() && service->v4.empty() &&
             service->v6.empty())
             return add_alias(healthy[zone_.turn_ % healthy.size()]->host);

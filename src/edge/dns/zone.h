@@ -16,6 +16,7 @@
 //    one with names below it (RFC 8020).
 // 2. Responses begin at changing instances, so that clients spread, also if not all fit.
 // 3. A query costs a few look-ups and the bytes of its response, and reuses its memory.
+// 4. If healthy instances of a service have the node's region as a tag, only they are named.
 // Threading: pure; one owner at a time.
 #pragma once
 
@@ -34,6 +35,7 @@ public:
         std::string datacenter = "dc1";
         bool is_as_consul = false;  // dns-style
         bool truncates = true;      // dns-truncate
+        std::string region{};       // of this node
     };
     struct Asked {
         std::string_view message;

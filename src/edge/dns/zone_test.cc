@@ -30,6 +30,24 @@ protected:
     size_t bytes = 0;
 };
 
+TEST_F(Dns, ANodeNamesTheHealthyInstancesOfItsRegionOrElseAll) {
+    Zone near({.region = "eu"});
+    const auto targets = [&] {
+        const std::string query = dns::write_query(1, "web.shop.service.asterias", Type::Srv);
+        bytes = near.answer({query, known}, room).bytes;
+        const std::string_view response(reinterpret_cast<const char*>(room.data()), bytes);
+        return dns::read_response(response).value().sections[0].size();
+    };
+    names::Instance one = **directory.instances().find("w2");
+    EXPECT_EQ(targets(), 3u);
+    one.tags = {"EU"};
+    directory.apply(one);
+    EXPECT_EQ(targets(), 1u);
+    one.health = names::Health::Failing;
+    directory.apply(one);
+    EXPECT_EQ(targets(), 2u);
+}
+
 TEST_F(Dns, EachKindOfNameGetsItsRecordsOrTheRightDenial) {
     constexpr const char *kNoData = "0: 0 1 0", *kNoName = "3: 0 1 0", *kRefused = "5: 0 0 0";
     const std::tuple<const char*, Type, const char*> cases[] = {

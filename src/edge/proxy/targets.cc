@@ -17,10 +17,12 @@ std::optional<json::Value> rule_in(const names::Directory& directory, route::Kin
 
 // Returns why there are none, in case there are none.
 std::string_view add_places(const names::Copy& copy, const names::Service* service,
+                            const std::string& region,
                             std::vector<balance::MemberAddress>& places) {
     if (!service || service->all.empty())
         return " has no instance. Register one, or see asterias service list";
     std::string_view why_none = " has no healthy instance. See asterias service list";
+    const auto near = service->tagged.find(region);
     for (const names::Instance* one : service->healthy) {
         if (!one->host.empty())
             why_none = " has only instances with host names, and calls need IP addresses";
@@ -31,7 +33,8 @@ std::string_view add_places(const names::Copy& copy, const names::Service* servi
         else if (copy.directory.rules().contains(route::key_of(route::Kind::Drain, one->id)))
             why_none = " has only instances that are drained";
         else
-            places.push_back({one->id, one->address.text(), one->port, one->weight});
+            places.push_back({one->id, one->address.text(), one->port, one->weight,
+                              near != service->tagged.end() && near->second.contains(one)});
     }
     return why_none;
 }
@@ -82,7 +85,7 @@ std::expected<TargetPtr, Refusal> Targets::read(const names::Copy& copy, const s
     const std::string real(path.view());
     const names::Service* registered = copy.directory.service(real);
     std::vector<balance::MemberAddress> places;
-    const std::string_view why_none = add_places(copy, registered, places);
+    const std::string_view why_none = add_places(copy, registered, board_.region, places);
     if (!registered)
         return std::unexpected(
             not_sent(503, "no-instance", "the service " + real + std::string(why_none)));

@@ -142,6 +142,13 @@ port::Task<bool> ClusterAccess::leads_system() {
     co_return !closing_ && system && system->raft.role == raft::Role::Leader;
 }
 
+Duration ClusterAccess::round_trip(NodeId node) const {
+    if (round_trips_.empty()) return {};
+    const catalogue::Member* member = catalogue()->find(node);
+    const auto found = member ? round_trips_.find(member->region) : round_trips_.end();
+    return found == round_trips_.end() ? Duration() : found->second;
+}
+
 port::Task<Result<Bytes>> ClusterAccess::call(catalogue::Member member, std::string_view name,
                                               Bytes payload, Duration within) {
     rpc::CallBody body{std::string(name), std::move(payload)};
@@ -150,6 +157,9 @@ port::Task<Result<Bytes>> ClusterAccess::call(catalogue::Member member, std::str
         const bool has_shards = !shards_.empty() && shards_[0];
         const port::Address address =
             has_shards ? first().peers().locate(member) : address_of(member.peer);
+        // The call opens a connection, with TLS in a secured cluster.
+        constexpr int kRoundTrips = 4;
+        if (has_shards) within += kRoundTrips * round_trip(member.node);
         auto said = co_await rpc::call_once(shard_, address, std::move(body), within);
         if (said)
             missed_.erase(member.node);

@@ -99,7 +99,15 @@ public:
     port::Task<std::vector<catalogue::Member>> reachable();
     port::Task<bool> leads_system();
 
+    // The measured round trips from this node to the other regions.
+    using RoundTrips = std::map<std::string, Duration>;
+    const RoundTrips& round_trips() const { return round_trips_; }
+    void set_round_trips(RoundTrips measured) { round_trips_ = std::move(measured); }
+    // Returns 0 for a node of this region, and for one of a region that is not measured yet.
+    Duration round_trip(NodeId node) const;
+
     // Like rpc::call_once(), but `member` may be this node. `name` is a constant from calls.h.
+    // The round trips to another region do not count towards `within`.
     port::Task<Result<Bytes>> call(catalogue::Member member, std::string_view name, Bytes payload,
                                    Duration within);
     // Calls the members in parallel, so that several silent nodes cost only one timeout. The
@@ -167,6 +175,7 @@ private:
     const Features features_;
     std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;
     std::map<NodeId, Instant> missed_;
+    RoundTrips round_trips_;
     uint64_t next_waiter_ = 0;
     bool closing_ = false;
 };

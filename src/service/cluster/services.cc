@@ -1,7 +1,9 @@
 #include "service/cluster/services.h"
 
 #include "service/cluster/health/modes.h"
+#include "service/cluster/regions/distances.h"
 #include "service/node/shard/node_shard.h"
+#include "wire/text.h"
 #include "wire/writer.h"
 
 namespace asterias::node {
@@ -50,6 +52,7 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
             });
     diagnoser_.add_source([this] { return usage_.findings(); });
     diagnoser_.add_source([this] { return mover_.findings(); });
+    diagnoser_.add_source([this] { return findings_of_distances(access_); });
 }
 
 void ClusterServices::add_calls(CallTable& calls) {
@@ -93,14 +96,19 @@ void ClusterServices::start() {
     scope.spawn("node.balancer", balancer_.run());
     repairs_.start();
     scope.spawn("node.clock_watch", clocks_.run());
+    scope.spawn("node.distances", measure_distances(access_));
     if (options.keyring) scope.spawn("node.authority", trust_.fetch_authority());
     scope.spawn("node.own_entry",
                 roster_.keep_own_entry({.node = access_.self(),
                                         .peer = address_of(options.peer_address),
                                         .door = address_of(options.door_address),
                                         .zone = options.zone,
+                                        .state = options.is_gateway ? catalogue::NodeState::Gateway
+                                                                    : catalogue::NodeState::Active,
                                         .life = life_of(access_.identity().incarnation),
-                                        .shards = static_cast<uint32_t>(access_.shards().size())}));
+                                        .shards = static_cast<uint32_t>(access_.shards().size()),
+                                        .region = options.region,
+                                        .tags = wire::split_words(options.tags, ",")}));
 }
 
 void ClusterServices::tune(BalanceOptions balance) {

@@ -33,6 +33,7 @@ public:
 
     ClusterAccess& access() { return access_; }
     const BalanceOptions& balance() const { return balance_; }
+    Surveyor& surveyor() { return surveyor_; }
     Roster& roster() { return roster_; }
     ReplicaChanger& replicas() { return replicas_; }
     Repairs& repairs() { return repairs_; }

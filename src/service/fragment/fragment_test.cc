@@ -71,9 +71,23 @@ TEST(Plans, FragmentsAreSpreadOverZones) {
     for (size_t i = 0; i < all.size(); ++i)
         all[i].zone = "aaaaabbcc"[i];
     for (uint64_t index = 0; index < 50; ++index) {
-        const auto chosen = choose(all, {1, index}, 6);
+        const auto chosen = choose(all, {1, index}, {4, 2});
         EXPECT_EQ(std::ranges::count_if(chosen, [](NodeId node) { return node.value > 5; }), 4);
     }
+}
+
+TEST(Plans, AFragmentMovesUntilItsStripeSurvivesARegion) {
+    Holders all = nodes(5);
+    for (size_t i = 0; i < all.size(); ++i)
+        all[i].region = "aabcc"[i];
+    const Goal goal{"a", placement::Survival::Region};
+    chunk::Stripe stripe{.code = {2, 1}, .wanted = {2, 1}};
+    stripe.fragments = {{NodeId(1)}, {NodeId(2)}, {NodeId(3)}};
+    const std::vector<bool> is_there(3, true);
+    EXPECT_EQ(plan_for({.stripe = stripe}, is_there, {2, 1}, all).step, Plan::Step::None);
+    stripe.fragments[0].node = plan_for({.stripe = stripe}, is_there, {2, 1}, all, goal).targets[0];
+    EXPECT_GE(stripe.fragments[0].node, NodeId(4));
+    EXPECT_EQ(plan_for({.stripe = stripe}, is_there, {2, 1}, all, goal).step, Plan::Step::None);
 }
 
 TEST(Plans, AWriteWithNodesDownStillSurvivesTheLossOfOne) {

@@ -205,6 +205,7 @@ port::Task<Result<std::vector<Mender::Job>>> Mender::plan(GroupId group,
         for (size_t i = 0; i < std::min(flags.size(), names.all.size()); ++i)
             if (flags[i] == 1) found.insert(names.all[i].fragment.nonce);
     }
+    const Goal goal = goal_of_files(*access_.catalogue());
     std::vector<Job> jobs;
     for (const chunk::Row& row : rows) {
         const chunk::Stripe stripe = row.stripe.value_or(chunk::Stripe());
@@ -212,7 +213,7 @@ port::Task<Result<std::vector<Mender::Job>>> Mender::plan(GroupId group,
         for (size_t i = 0; i < is_there.size(); ++i)
             is_there[i] = found.contains(stripe.fragments[i].nonce);
         const chunk::Code code = wanted.value_or(stripe.wanted);
-        jobs.push_back({row, plan_for(row, is_there, code, sight_.holders), code, is_there});
+        jobs.push_back({row, plan_for(row, is_there, code, sight_.holders, goal), code, is_there});
     }
     if (std::ranges::none_of(jobs, [](const Job& job) { return job.plan.is_degraded; }))
         co_return jobs;

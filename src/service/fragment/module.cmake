@@ -1,5 +1,6 @@
 module(WARM
        COLD check mender keeper status
-       DEPS base wire wire/admin port core/catalogue core/session core/site core/store core/stream
+       DEPS base wire wire/admin port core/catalogue core/placement core/session core/site
+            core/store core/stream
             facet/chunk facet/file service/execute service/rpc service/node/shard service/cluster
        HEAVY isal)

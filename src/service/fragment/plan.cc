@@ -1,6 +1,7 @@
 #include "service/fragment/plan.h"
 
 #include "base/hash.h"
+#include "core/placement/fit.h"
 
 namespace asterias::fragment {
 namespace {
@@ -15,9 +16,43 @@ Holder holder_of(const Holders& holders, NodeId node) {
     return found == holders.end() ? Holder{node, {}, Holder::Presence::Lost, false, false} : *found;
 }
 
+std::vector<placement::Place> places_of(const Holders& holders, const std::vector<NodeId>& nodes) {
+    std::vector<placement::Place> places;
+    for (const Holder& holder : holders)
+        if (std::ranges::count(nodes, holder.node) > 0)
+            places.push_back({holder.region, holder.zone});
+    return places;
+}
+
+// Copies are spread like replicas, so that each region can read its own.
+placement::Misfit misfit_of(const Goal& goal, chunk::Code code, const Holder& holder,
+                            const std::vector<placement::Place>& others) {
+    const size_t spare = std::min<size_t>(code.parity, placement::minority_of(code.width()));
+    return placement::misfit_of(goal, spare, {holder.region, holder.zone}, others);
+}
+
+// Moves one fragment of a complete stripe, if another node suits the goal better.
+void find_better_target(const chunk::Row& row, const Holders& holders, const Goal& goal,
+                        std::vector<NodeId>& targets) {
+    const chunk::Stripe& stripe = row.stripe.value();
+    for (size_t i = 0; i < targets.size(); ++i) {
+        std::vector<NodeId> staying;
+        for (const chunk::Fragment& fragment : stripe.fragments)
+            if (&fragment != &stripe.fragments[i]) staying.push_back(fragment.node);
+        const auto others = places_of(holders, staying);
+        const auto misfit = [&](NodeId node) {
+            return misfit_of(goal, stripe.code, holder_of(holders, node), others);
+        };
+        const auto best = choose(holders, row.place, stripe.code, goal, staying);
+        if (best.empty() || misfit(best.front()) >= misfit(stripe.fragments[i].node)) continue;
+        targets[i] = best.front();
+        return;
+    }
+}
+
 // Finds a node for each fragment that is gone or has to leave. Returns false if one finds none.
 bool find_targets(const chunk::Row& row, const std::vector<bool>& is_there, const Holders& holders,
-                  std::vector<NodeId>& targets) {
+                  const Goal& goal, std::vector<NodeId>& targets) {
     std::vector<NodeId> staying;
     std::vector<size_t> homeless;
     for (size_t i = 0; i < targets.size(); ++i) {
@@ -27,31 +62,31 @@ bool find_targets(const chunk::Row& row, const std::vector<bool>& is_there, cons
         if (!stays && holder.accepts) targets[i] = holder.node;
         stays || holder.accepts ? staying.push_back(holder.node) : homeless.push_back(i);
     }
-    const auto spares = choose(holders, row.place, homeless.size(), staying);
+    const auto spares = choose(holders, row.place, row.stripe.value().code, goal, staying);
     for (size_t i = 0; i < spares.size(); ++i)
         targets[homeless[i]] = spares[i];
+    if (goal != Goal() && homeless.empty() && std::ranges::count(is_there, false) == 0)
+        find_better_target(row, holders, goal, targets);
     return spares.size() == homeless.size();
 }
 
 }  // namespace
 
-std::vector<NodeId> choose(const Holders& holders, chunk::ChunkAddress place, size_t count,
-                           std::vector<NodeId> taken) {
-    std::map<std::string, size_t> in_zone;
+std::vector<NodeId> choose(const Holders& holders, chunk::ChunkAddress place, chunk::Code code,
+                           const Goal& goal, const std::vector<NodeId>& taken) {
+    std::vector<placement::Place> others = places_of(holders, taken);
     std::vector<std::pair<uint64_t, const Holder*>> free;
     const std::string seed = big_endian(place.blob) + big_endian(place.index);
     for (const Holder& holder : holders)
-        if (std::ranges::count(taken, holder.node) > 0)
-            ++in_zone[holder.zone];
-        else if (holder.accepts)
+        if (holder.accepts && std::ranges::count(taken, holder.node) == 0)
             free.emplace_back(stable_hash(seed + big_endian(holder.node.value)), &holder);
     std::vector<NodeId> chosen;
-    while (chosen.size() < count && !free.empty()) {
+    while (taken.size() + chosen.size() < code.width() && !free.empty()) {
         const auto best = std::ranges::min_element(free, {}, [&](const auto& one) {
-            return std::pair(in_zone[one.second->zone], one.first);
+            return std::pair(misfit_of(goal, code, *one.second, others), one.first);
         });
         chosen.push_back(best->second->node);
-        ++in_zone[best->second->zone];
+        others.push_back({best->second->region, best->second->zone});
         free.erase(best);
     }
     return chosen;
@@ -64,7 +99,7 @@ chunk::Code possible_code(const Holders& holders, chunk::Code wanted) {
 }
 
 Plan plan_for(const chunk::Row& row, const std::vector<bool>& is_there, chunk::Code wanted,
-              const Holders& holders) {
+              const Holders& holders, const Goal& goal) {
     const chunk::Code present = row.stripe ? row.stripe->code : chunk::Code();
     const chunk::Code ideal =
         wanted.within(std::max<size_t>(count_with(holders, &Holder::is_active), 1));
@@ -75,7 +110,7 @@ Plan plan_for(const chunk::Row& row, const std::vector<bool>& is_there, chunk::C
     if (present != ideal && plan.code == ideal) plan.step = Plan::Step::Recode;
     if (!row.stripe || plan.step == Plan::Step::Recode) return plan;
     plan.targets.resize(is_there.size());
-    const bool are_all_placed = find_targets(row, is_there, holders, plan.targets);
+    const bool are_all_placed = find_targets(row, is_there, holders, goal, plan.targets);
     const bool has_target = std::ranges::count(plan.targets, NodeId()) < std::ssize(plan.targets);
     if (has_target || row.stripe->wanted != wanted)
         plan.step = Plan::Step::Rebuild;

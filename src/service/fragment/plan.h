@@ -2,6 +2,7 @@
 // Threading: pure functions.
 #pragma once
 
+#include "core/placement/goal.h"
 #include "facet/chunk/stripe.h"
 
 namespace asterias::fragment {
@@ -12,15 +13,17 @@ struct Holder {
     NodeId node{};
     std::string zone{};
     Presence presence = Presence::Up;
-    bool is_active = true;  // false while it is drained or removed
+    bool is_active = true;  // false while it is drained or removed, or if the goal forbids it
     bool accepts = true;    // it is up and active, and has a disk with room
+    std::string region{};
 };
 using Holders = std::vector<Holder>;
+using placement::Goal;
 
-// Returns up to `count` nodes that accept fragments and are not `taken`. Each comes from the zone
-// that has the fewest so far. Different chunks prefer different nodes.
-std::vector<NodeId> choose(const Holders& holders, chunk::ChunkAddress place, size_t count,
-                           std::vector<NodeId> taken = {});
+// Returns the nodes that the code needs besides the `taken` ones, as far as nodes accept fragments.
+// Each suits the goal best, given those so far. Different chunks prefer different nodes.
+std::vector<NodeId> choose(const Holders& holders, chunk::ChunkAddress place, chunk::Code code,
+                           const Goal& goal = {}, const std::vector<NodeId>& taken = {});
 // Returns the code that the nodes can take now. That is the log if a stripe would not survive the
 // loss of a node, unless the cluster has only one.
 chunk::Code possible_code(const Holders& holders, chunk::Code wanted);
@@ -39,7 +42,7 @@ struct Plan {
 };
 // `is_there` says for each fragment whether its node has answered that it has the fragment.
 Plan plan_for(const chunk::Row& row, const std::vector<bool>& is_there, chunk::Code wanted,
-              const Holders& holders);
+              const Holders& holders, const Goal& goal = {});
 // A blob that several buckets share gets the code that needs the fewest nodes to be read.
 chunk::Code safer_of(chunk::Code one, chunk::Code other);
 

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "core/catalogue/fragments.h"
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/regions.h"
 #include "core/site/phase.h"
 #include "facet/file/codes.h"
 #include "service/fragment/stripes.h"
@@ -25,7 +26,7 @@ Result<> check_code(const catalogue::Catalogue& known, chunk::Code code) {
         return fail(Errc::Conflict,
                     "codes need all nodes at this version. First run asterias upgrade finalize");
     TRY(site::expect_primary(known));
-    return check_nodes(code, std::ranges::count_if(known.nodes, &catalogue::Member::active));
+    return check_nodes(code, nodes_for(known, goal_of_files(known)));
 }
 
 // Chunk groups that are created later take the number of replicas from the first one.

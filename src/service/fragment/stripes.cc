@@ -2,6 +2,8 @@
 
 #include "base/checksum/crc32c.h"
 #include "core/catalogue/fragments.h"
+#include "core/catalogue/nodes.h"
+#include "core/catalogue/regions.h"
 #include "core/store/arguments.h"
 #include "service/fragment/erasure.h"
 #include "service/fragment/limits.def"
@@ -76,6 +78,10 @@ port::Task<Result<execute::Outcome>> ask_group(node::ClusterAccess& access, Grou
     co_return std::move(*outcome);
 }
 
+Goal goal_of_files(const catalogue::Catalogue& known) {
+    return goal_of(known, kv::keyspace_name(kv::Facet::Files));
+}
+
 port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, GroupId group,
                                                    chunk::ListRows call) {
     const auto outcome =
@@ -132,16 +138,20 @@ Stripes::Stripes(node::ClusterAccess& access, Registry& registry, Store store_he
 Holders Stripes::holders() const {
     const node::CataloguePtr known = access_.catalogue();
     const auto vacated = fragment_use_of(*known).value_or(catalogue::FragmentUse()).vacated;
+    const Goal goal = goal_of_files(*known);
+    // If too few nodes are allowed, the fragments stay where they are, and keep their parity.
+    const bool can_leave = nodes_for(*known, goal) >= catalogue::kUsualCopies;
     Holders all;
     for (const catalogue::Member& member : known->nodes) {
         const auto resting = no_writes_until_.find(member.node);
         all.push_back(
             {.node = member.node,
              .zone = member.zone,
-             .is_active = member.active(),
-             .accepts = member.active() && is_reachable(access_, member.node) &&
+             .is_active = can_leave ? may_hold(member, goal) : member.active(),
+             .accepts = may_hold(member, goal) && is_reachable(access_, member.node) &&
                         std::ranges::count(vacated, member.node) == 0 &&
-                        (resting == no_writes_until_.end() || resting->second <= access_.now())});
+                        (resting == no_writes_until_.end() || resting->second <= access_.now()),
+             .region = member.region});
     }
     return all;
 }
@@ -222,8 +232,9 @@ port::Task<Result<kv::Reply>> Stripes::place(kv::Command put, chunk::Code wanted
         const chunk::Stripe empty{
             .generation = 1, .code = possible_code(nodes, wanted), .wanted = wanted};
         if (empty.code.is_log() || access_.catalogue()->level < kv::Level::Histories) break;
-        auto written = co_await write(chunk, put.values.back(), empty,
-                                      choose(nodes, chunk.place, empty.code.width()));
+        auto written = co_await write(
+            chunk, put.values.back(), empty,
+            choose(nodes, chunk.place, empty.code, goal_of_files(*access_.catalogue())));
         if (written)
             change.stripe = std::move(*written);
         else
@@ -262,7 +273,9 @@ port::Task<Result<>> Stripes::change(GroupId group, chunk::Row row, Plan plan, c
         chunk::Stripe next = recodes ? chunk::Stripe{.code = plan.code} : row.stripe.value();
         next.generation = change.generation;
         next.wanted = wanted;
-        if (recodes) plan.targets = choose(holders(), row.place, plan.code.width());
+        if (recodes)
+            plan.targets =
+                choose(holders(), row.place, plan.code, goal_of_files(*access_.catalogue()));
         if (plan.targets.size() != next.code.width())
             co_return fail(Errc::Unavailable, "too few nodes accept fragments");
         next = CO_TRY(co_await write(chunk, stored, next, plan.targets));
@@ -302,10 +315,10 @@ port::Task<Result<Bytes>> Stripes::load(ToLoad wanted) {
 // Decoding costs less than a transfer, so a fragment of this node is used even if it is parity.
 // Errors: Corrupt, NotFound (a fragment is missing, but others may still come), Unavailable.
 port::Task<Result<Bytes>> Stripes::gather(Chunk chunk, chunk::Stripe stripe) {
-    std::set<std::tuple<bool, bool, size_t>> untried;
+    std::set<std::tuple<bool, bool, Duration, size_t>> untried;
     for (size_t i = 0; const chunk::Fragment& fragment : stripe.fragments)
         untried.emplace(no_reads_until_[fragment.node] > access_.now(),
-                        fragment.node != access_.self(), i++);
+                        fragment.node != access_.self(), access_.round_trip(fragment.node), i++);
     std::vector<Bytes> fragments(untried.size());
     size_t lacking = stripe.code.data, missing = 0;
     std::string why;
@@ -367,7 +380,11 @@ port::Task<Result<Bytes>> Stripes::read(Chunk chunk, chunk::Stripe stripe) {
 
 port::Task<std::optional<Bytes>> Stripes::read_part(Chunk chunk, chunk::Stripe stripe,
                                                     ByteRange part) {
-    const size_t each = stripe.fragment_bytes(), position = part.offset / each;
+    const size_t each = stripe.fragment_bytes();
+    size_t position = part.offset / each;
+    const auto distance = [&](size_t at) { return access_.round_trip(stripe.fragments[at].node); };
+    for (size_t copy = 1; stripe.code.data == 1 && copy < stripe.fragments.size(); ++copy)
+        if (distance(copy) < distance(position)) position = copy;
     if (part.bytes == 0 || part.offset % each + part.bytes > each ||
         no_reads_until_[stripe.fragments[position].node] > access_.now())
         co_return std::nullopt;

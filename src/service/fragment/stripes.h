@@ -27,6 +27,7 @@ port::Task<Result<execute::Outcome>> ask_group(node::ClusterAccess& access, Grou
 kv::Command chunk_call(chunk::Call call, const auto& argument) {
     return kv::typed_call(kv::Facet::Chunks, call, argument);
 }
+Goal goal_of_files(const catalogue::Catalogue& known);
 port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, GroupId group,
                                                    chunk::ListRows call);
 // Returns the call for the next page, if there is one.

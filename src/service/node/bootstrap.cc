@@ -265,8 +265,9 @@ port::Task<Result<void>> Bootstrap::found() {
 }
 
 Result<rpc::CallBody> Bootstrap::join_call() {
-    JoinRequest request{identity_.nonce, options_.peer_address, options_.door_address,
-                        options_.replace, options_.zone};
+    JoinRequest request{identity_.nonce,  options_.peer_address, options_.door_address,
+                        options_.replace, options_.zone,         {},
+                        options_.region,  options_.tags,         options_.is_gateway};
     std::string expected;
     if (options_.keyring && !options_.join_token.empty()) {
         const std::string key = TRY(options_.keyring->make_node_key());

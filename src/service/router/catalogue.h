@@ -47,6 +47,7 @@ struct Catalogue {
     std::map<kv::Facet, Partition> facets{};  // their keyspaces, which are not among the others
     std::map<NodeId, std::string> zones{};    // of all nodes
     bool has_crossing_scripts = false;        // all nodes understand scripts over groups
+    std::map<NodeId, std::string> regions{};  // of the nodes that have one
     bool operator==(const Catalogue&) const = default;
 
     // The key's keyspace, for every key, the empty one too; `keyspaces` is not empty. Linear in the

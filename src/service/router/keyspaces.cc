@@ -131,7 +131,7 @@ void Router::list_keyspaces() {
             g.usual = k.usual;
         }
     }
-    near_reads_.set_zones(catalogue_->zones);
+    near_reads_.find_neighbours(*catalogue_);
     listing_ = std::move(listing);
     for (const auto& [group, entries] : catalogue_->entries_before)
         if (const auto g = groups_.find(group); g != groups_.end())

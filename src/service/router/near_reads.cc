@@ -30,30 +30,41 @@ NearReads::NearReads(port::Shard& shard, NodeId self, Outlet& outlet, Registry& 
       self_(self),
       outlet_(outlet),
       ended_(std::move(ended)),
-      served_(
-          registry.counter("asterias_router_bounded_reads_total",
-                           "Bounded reads that a replica on this node or in its zone answered.")),
+      served_(registry.counter(
+          "asterias_router_bounded_reads_total",
+          "Bounded reads that a replica on this node, or in its zone or region, answered.")),
       forwarded_(registry.counter(
           "asterias_router_bounded_forwarded_total",
           "Bounded reads forwarded to the leader, because no nearby replica could guarantee the "
           "bound.")) {}
 
-void NearReads::set_zones(const std::map<NodeId, std::string>& zones) {
-    neighbours_.clear();
-    const auto own = zones.find(self_);
-    for (const auto& [node, zone] : zones)
-        if (own != zones.end() && node != self_ && zone == own->second) neighbours_.push_back(node);
+void NearReads::find_neighbours(const Catalogue& catalogue) {
+    const auto label = [](const std::map<NodeId, std::string>& labels, NodeId node) {
+        const auto found = labels.find(node);
+        return found == labels.end() ? std::string_view() : found->second;
+    };
+    in_zone_.clear();
+    in_region_.clear();
+    const std::string_view region = label(catalogue.regions, self_);
+    for (const auto& [node, zone] : catalogue.zones) {
+        if (node == self_ || label(catalogue.regions, node) != region) continue;
+        if (zone == label(catalogue.zones, self_))
+            in_zone_.push_back(node);
+        else if (!region.empty())
+            in_region_.push_back(node);
+    }
 }
 
 // Each gateway starts its search at a different founding node, which spreads the reads.
 NodeId NearReads::nearest(GroupId group, const std::vector<NodeId>& members) const {
     if (!passed_over_.contains({group, self_})) return self_;
     const size_t founders = std::min<size_t>(members.size(), 3);
-    for (size_t i = 0; i < members.size(); ++i) {
-        const NodeId node = members[i < founders ? (i + self_.value) % founders : i];
-        if (std::ranges::binary_search(neighbours_, node) && !passed_over_.contains({group, node}))
-            return node;
-    }
+    for (const std::vector<NodeId>* near : {&in_zone_, &in_region_})
+        for (size_t i = 0; i < members.size(); ++i) {
+            const NodeId node = members[i < founders ? (i + self_.value) % founders : i];
+            if (std::ranges::binary_search(*near, node) && !passed_over_.contains({group, node}))
+                return node;
+        }
     return {};
 }
 
@@ -93,10 +104,11 @@ void NearReads::end(uint64_t ticket, std::optional<execute::Outcome> outcome) {
 
 void NearReads::on_answer(replica::Answered answered) {
     if (answered.ticket < first_ticket_ || answered.ticket >= first_ticket_ + reads_.size()) return;
-    const Read& read = reads_[answered.ticket - first_ticket_];
+    Read& read = reads_[answered.ticket - first_ticket_];
     if (!read.done) return;
     replica::Answer& answer = answered.answer;
-    if (answer.kind == replica::Answer::Kind::NotLeader) pass_over(read, kWithoutCopy);
+    read.found_no_copy = answer.kind == replica::Answer::Kind::NotLeader;
+    if (read.found_no_copy) pass_over(read, kWithoutCopy);
     if (answer.kind != replica::Answer::Kind::Done) return end(answered.ticket, std::nullopt);
     end(answered.ticket, execute::Outcome{std::move(answer.reply),
                                           {.leader = read.node,
@@ -180,8 +192,16 @@ bool Router::read_near(uint64_t serial, Parked& what, const Wanted& wanted) {
 }
 
 void Router::on_near_read(NearReads::Read read, std::optional<execute::Outcome> outcome) {
-    if (--held_.at(read.stream).near_reads == 0) look_again(read.stream);
     const auto group = groups_.find(read.group);
+    // The leader may be in another region, so the other nodes of this region are asked first.
+    if (std::exchange(read.found_no_copy, false) && group != groups_.end() &&
+        !catalogue_->regions.empty())
+        if (const NodeId next = near_reads_.nearest(read.group, group->second.members)) {
+            read.node = next;
+            near_reads_.add(std::move(read));
+            return wake();
+        }
+    if (--held_.at(read.stream).near_reads == 0) look_again(read.stream);
     if (outcome && group != groups_.end()) {
         const Group& g = group->second;
         outcome->evidence.entries_before = g.entries_before;

@@ -11,6 +11,7 @@
 #include "port/shard.h"
 #include "service/execute/execute.h"
 #include "service/forward/run.h"
+#include "service/router/catalogue.h"
 
 namespace asterias::router {
 
@@ -33,8 +34,8 @@ public:
     virtual void want_keyspace(kv::Facet) {}
 };
 
-// Bounded reads on their way to a copy on this node or in its zone. A read that no such copy
-// answers soon is given back, and the router sends it to the leader.
+// Bounded reads on their way to a copy on this node, or in its zone or region. A read that no such
+// copy answers soon is given back, and the router sends it to the leader.
 // Threading: one shard.
 class NearReads {
 public:
@@ -47,6 +48,7 @@ public:
         execute::StreamId stream;
         kv::Command command;
         execute::Completion done;  // empty when the read has ended
+        bool found_no_copy = false;
     };
     // Called once for each read, never inside add(). Without an outcome no copy has answered it.
     using Ended = std::function<void(Read, std::optional<execute::Outcome>)>;
@@ -54,7 +56,7 @@ public:
     // The references outlive this object.
     NearReads(port::Shard& shard, NodeId self, Outlet& outlet, Registry& registry, Ended ended);
 
-    void set_zones(const std::map<NodeId, std::string>& zones);
+    void find_neighbours(const Catalogue& catalogue);
     // The node to ask, or 0 if no near one may have a copy. `members` are in the order of trying.
     NodeId nearest(GroupId group, const std::vector<NodeId>& members) const;
     void add(Read read) { reads_.push_back(std::move(read)); }
@@ -72,7 +74,7 @@ private:
     const NodeId self_;
     Outlet& outlet_;
     const Ended ended_;
-    std::vector<NodeId> neighbours_;  // the other nodes of this zone, ascending
+    std::vector<NodeId> in_zone_, in_region_;                    // the other nodes there, ascending
     std::map<std::pair<GroupId, NodeId>, Instant> passed_over_;  // until then
     std::deque<Read> reads_;
     uint64_t first_ticket_ = 1, first_unsent_ = 1;

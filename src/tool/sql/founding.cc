@@ -15,13 +15,13 @@ namespace {
 constexpr size_t kUsualCopies = 3;
 
 // The free memory of the nodes that are up.
-SqlOutcome<std::map<uint64_t, uint64_t>> room_of_nodes(Site& site, const std::string& server) {
-    const std::vector<Node> nodes = TRY(site.nodes());
+SqlOutcome<std::map<uint64_t, uint64_t>> room_of_nodes(Site& site, const std::vector<Node>& nodes,
+                                                       const std::string& server) {
     if (const std::string lack = lack_of_nodes(nodes); !lack.empty())
         return site.fail(app::kRefused, lack);
     std::set<uint64_t> able;
     for (const Node& node : nodes)
-        if (node.runs_programs) able.insert(node.number);
+        if (node.runs_programs && node.is_allowed) able.insert(node.number);
     // Nodes report their capacity only after the cluster's first job, so trigger a harmless erase.
     const std::string unused = prefix_of(server) + "0";
     if (TRY(site.jobs.list(unused, false)).array("nodes").empty()) TRY(site.jobs.erase(unused));
@@ -90,7 +90,8 @@ SqlOutcome<bool> try_programs(Site& site, const std::string& server) {
 }
 
 SqlOutcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
-    std::map<uint64_t, uint64_t> room = TRY(room_of_nodes(site, server.name));
+    const std::vector<Node> nodes = TRY(site.nodes());
+    std::map<uint64_t, uint64_t> room = TRY(room_of_nodes(site, nodes, server.name));
     if (may_shrink)
         if (const auto earlier = server.settings.extract(kCopiesBefore))
             server.settings["copies"] = earlier.mapped();
@@ -106,13 +107,20 @@ SqlOutcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
         server.settings[kCopiesBefore] =
             std::exchange(server.settings["copies"], std::to_string(room.size()));
     }
+    const auto rank = [&nodes](const auto& one) {
+        return std::pair(std::ranges::find(nodes, one.first, &Node::number)->is_at_home,
+                         one.second);
+    };
     if (!room.empty() && room.size() >= server.setting("copies"))
-        return std::ranges::max_element(room, {}, [](auto& node) { return node.second; })->first;
-    return site.fail(app::kRefused, "the server needs " +
-                                        app::count_text(server.setting("copies"), "node") +
-                                        " with " + app::size_text(server.setting("memory_bytes")) +
-                                        " for jobs, and finds " + std::to_string(room.size()) +
-                                        "; lower --copies or --memory, or raise jobs-memory");
+        return std::ranges::max_element(room, {}, rank)->first;
+    return site.fail(app::kRefused,
+                     "the server needs " + app::count_text(server.setting("copies"), "node") +
+                         " with " + app::size_text(server.setting("memory_bytes")) +
+                         " for jobs, and finds " + std::to_string(room.size()) +
+                         "; lower --copies or --memory, or raise jobs-memory" +
+                         (std::ranges::all_of(nodes, &Node::is_allowed)
+                              ? ""
+                              : ". Its goal excludes some nodes; see asterias placement list"));
 }
 
 // Stops jobs repeatedly, because the primary may start another replica meanwhile.

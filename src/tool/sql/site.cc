@@ -43,6 +43,8 @@ Result<Node> read_node(uint64_t number, const port::Address& address, const app:
     const auto figure = [&info](const std::string& name) {
         return to_number<uint16_t>(app::info_field(info, "asterias_" + name)).value_or(0);
     };
+    const std::string places = "," + std::string(app::info_field(info, "asterias_sql_places"));
+    const std::string own = "," + std::to_string(number) + "/";
     return Node{number,
                 address.host,
                 figure("sql_port"),
@@ -50,7 +52,9 @@ Result<Node> read_node(uint64_t number, const port::Address& address, const app:
                 figure("etcd_port") != 0,
                 figure("jobs") != 0,
                 figure("needs_tls") != 0,
-                std::string(app::info_field(info, "asterias_dns_zone"))};
+                std::string(app::info_field(info, "asterias_dns_zone")),
+                !info.contains("asterias_sql_places:") || places.contains(own),
+                places.contains(own + "0/")};
 }
 
 }  // namespace

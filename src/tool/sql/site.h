@@ -20,6 +20,7 @@ struct Node {
     uint16_t sql_port = 0, read_port = 0;
     bool has_etcd = false, runs_programs = false, needs_tls = false;
     std::string dns_zone{};  // without the last dot, or empty if the node has no DNS port
+    bool is_allowed = true, is_at_home = false;  // by the goal of PostgreSQL
 };
 
 struct BaseBackup {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "wire/admin/fields.h"
+#include "wire/admin/placement.h"
 
 namespace asterias::admin {
 
@@ -144,11 +145,12 @@ struct KeyspaceList {
         std::optional<std::vector<uint64_t>> without{};
         // Only if one keyspace was asked for: the report of its leader, or why there is none.
         std::optional<std::expected<GroupMembers, std::string>> now{};
-        std::optional<KeyspaceUsage> usage{};  // likewise, or if it was asked for
+        std::optional<KeyspaceUsage> usage{};            // likewise, or if it was asked for
+        std::optional<std::vector<RegionCost>> costs{};  // likewise, if there are several regions
         JSON_FIELDS(name, id, group, state, settled, copies, founded_on, bytes_max, evict,
                     copies_chosen, pinned, history_ms, history_bytes, partitions, partitions_auto,
                     holders, mode, consistency, in_a_partition, conflicts, unsynced_max, lag_max_ms,
-                    without, now, usage)
+                    without, now, usage, costs)
     };
     // A recent change that was accepted, and refused later.
     struct Refusal {

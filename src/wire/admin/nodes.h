@@ -13,7 +13,7 @@ namespace asterias::admin {
 struct NodeList {
     struct Node {
         uint64_t node = 0;
-        std::string state;  // active, draining, drained or leaving
+        std::string state;  // active, draining, drained, leaving or gateway
         bool up = false;
         std::string peer, door, zone;
         uint64_t copies = 0, leads = 0, bytes = 0;
@@ -21,8 +21,10 @@ struct NodeList {
         // These are present while the copies of the node have to move.
         std::optional<uint64_t> bytes_left{}, seconds_left{};
         std::optional<std::string> stuck{};
+        std::string region{};
+        std::vector<std::string> tags{};
         JSON_FIELDS(node, state, up, peer, door, zone, copies, leads, bytes, away_seconds,
-                    bytes_left, seconds_left, stuck)
+                    bytes_left, seconds_left, stuck, region, tags)
     };
     struct Move {
         std::string keyspace, what;

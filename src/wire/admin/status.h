@@ -15,8 +15,8 @@ struct NodeStatus {
         std::optional<bool> connected{};
         std::optional<std::string> since{};
         std::optional<uint64_t> through{};  // the node that relays commands to this member
-        std::string state{}, zone{};
-        JSON_FIELDS(node, peer, door, connected, since, through, state, zone)
+        std::string state{}, zone{}, region{};
+        JSON_FIELDS(node, peer, door, connected, since, through, state, zone, region)
 
         bool away() const { return connected == false; }
     };

@@ -45,6 +45,36 @@ def test_a_copy_goes_only_when_enough_others_follow(seed):
         assert placed >= min(wanted, sum(node.state == "up" for node in nodes))
 
 
+def test_the_copies_follow_their_goal_and_never_leave_it(seed):
+    prng = random.Random(seed)
+    for _ in range(1000):
+        wanted, spreads = prng.choice([1, 2, 3, 3, 3, 5]), prng.random() < 0.5
+        nodes = [Node(number) for number in range(12)]
+        for node in prng.sample(nodes, wanted):
+            node.program, node.follows, primary = "running", True, node.number
+        places = ",".join(f"{n}/{n % 3}/{n // 3}" for n in range(12) if n != 11)
+        info = f"asterias_sql_places:{places}\r\nasterias_sql_spreads:{int(spreads)}\r\n"
+        assert placing.read_places(info, nodes) == spreads
+        for _ in range(40):
+            standbys = [n.number for n in nodes if n.follows and n.number != primary]
+            synchronous = set(prng.sample(standbys, min(len(standbys), 2)))
+            if not (step := next_step(nodes, wanted, primary, synchronous, spreads)):
+                break
+            assert step != ("add", 11)
+            if step[0] == "hand over":
+                primary = step[1]
+            else:
+                nodes[step[1]].follows = step[0] == "add"
+                nodes[step[1]].program = "running" if step[0] == "add" else ""
+            assert sum(node.follows for node in nodes) >= wanted
+        assert not step, "the steps come to an end"
+        regions = [node.region for node in nodes if node.follows]
+        assert len(regions) == wanted and not nodes[11].follows
+        if wanted <= 3:
+            assert nodes[primary].region == placing.HOME
+            assert len(set(regions)) == (wanted if spreads else 1)
+
+
 class Registry:
     """The programs of a server whose primary is on node 1, as JOB.LIST shows them."""
 
@@ -56,7 +86,9 @@ class Registry:
             "programs": [{"name": f"s/{n}", "trouble": t, **running} for n, t in programs.items()],
         }
 
-    def call(self, *words: str) -> str:
+    def call(self, *words: str) -> str | bytes:
+        if words[0] == "INFO":
+            return b"# Replication\r\nrole:master\r\n"
         assert words[0] == "JOB.LIST", "nothing is removed"
         return json.dumps(self.page)
 

@@ -211,6 +211,8 @@ ROUTES = {
     ("GET", "/metrics/queues"): USERS,
     ("GET", "/metrics/topics"): USERS,
     ("GET", "/metrics/why"): USERS,
+    ("GET", "/v1/placement"): USERS,
+    ("POST", "/v1/placement"): ADMIN,
     ("GET", "/v1/storage"): USERS,
     ("POST", "/v1/storage"): ADMIN,
     ("GET", "/v1/transactions"): USERS,

@@ -113,12 +113,13 @@ function tiles(nodes) {
       h("b", `Node ${node.node}`),
       h("small", captionOf(node)),
     );
-  const zones = [...new Set(nodes.map((node) => node.zone))].sort();
+  const placeOf = ({ region, zone }) => (region ? `Region ${region}` : zone && `Zone ${zone}`);
+  const places = [...new Set(nodes.map(placeOf))].sort();
   return h(
     "div.stack",
-    zones.map((zone) => [
-      !!zone && h("h3", `Zone ${zone}`),
-      h("ul.tiles", nodes.filter((node) => node.zone === zone).map(tile)),
+    places.map((place) => [
+      !!place && h("h3", place),
+      h("ul.tiles", nodes.filter((node) => placeOf(node) === place).map(tile)),
     ]),
   );
 }
@@ -128,7 +129,7 @@ export function mapCard() {
   return card(
     "Map",
     h("a", { href: "#nodes" }, "All nodes"),
-    nodes.length > RING_MAX ? tiles(nodes) : ring(nodes),
+    nodes.length > RING_MAX || nodes.some((node) => node.region) ? tiles(nodes) : ring(nodes),
   );
 }
 
@@ -181,6 +182,7 @@ export function nodesPage() {
   const columns = {
     Node: (node) => h("b", `Node ${node.node}`),
     State: (node) => badge(...conditionOf(node)),
+    ...(nodes.some((node) => node.region) && { Region: (node) => node.region }),
     ...(nodes.some((node) => node.zone) && { Zone: (node) => node.zone }),
     Version: (node) => versionOf(node) || "–",
     "Up for": reported(({ uptime_ms: ms }) => millis(Math.ceil(ms / 1e3) * 1e3)),

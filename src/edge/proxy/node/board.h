@@ -125,6 +125,7 @@ public:
 
     // The settings that give the node its other ports, by port. Set before the doors open.
     std::map<uint16_t, std::string> taken_ports;
+    std::string region;  // of this node; also set before the doors open
     Cache cache;
     Gauge &connections, &upload_bytes;
     Counter &unrouted, &limited, &cache_hits, &cache_misses, &cache_rescues;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/catalogue/regions.h"
 #include "service/cluster/balancer/sizes.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/health/findings.h"
@@ -29,7 +30,8 @@ constexpr Duration kTransferTold = seconds(10), kTransferToldEach = milliseconds
 Bytes encode(const NodeReport& r) {
     wire::Writer out;
     members::write_member(out.u64(r.cluster.value), r);
-    if (r.bulk_room > 0) out.varint(r.bulk_room);
+    if (r.bulk_room > 0 || !r.round_trips.empty()) out.varint(r.bulk_room);
+    if (!r.round_trips.empty()) members::write_member(out, r.round_trips);
     return out.take();
 }
 
@@ -39,9 +41,12 @@ Result<NodeReport> decode_report(const Bytes& bytes) {
     members::read_member(in, r);
     const bool has_bulk_room = in.ok() && !in.at_end();
     if (has_bulk_room) r.bulk_room = in.varint();
+    const bool has_round_trips = in.ok() && !in.at_end();
+    if (has_round_trips) members::read_member(in, r.round_trips);
     for (LedGroup& led : r.groups)
         led.report.leader = r.node;
-    if (!in.ok() || !in.at_end() || (has_bulk_room && r.bulk_room == 0))
+    if (!in.ok() || !in.at_end() ||
+        (has_round_trips ? r.round_trips.empty() : has_bulk_room && r.bulk_room == 0))
         return fail(Errc::Corrupt, "the report of a node is invalid");
     return r;
 }
@@ -166,6 +171,8 @@ port::Task<NodeReport> Surveyor::report() {
             space->available - std::min(space->available, port::default_reserve(space->total));
     for (const port::ValueDisk& disk : access_.events().pack_disks())
         report.bulk_room += disk.room;
+    for (const auto& [region, time] : access_.round_trips())
+        report.round_trips.push_back({region, static_cast<uint64_t>(time / microseconds(1))});
     report.may_lead = !clocks_.wrong();
     const Duration told =
         kTransferTold + kTransferToldEach * std::ssize(access_.catalogue()->keyspaces);
@@ -217,9 +224,20 @@ port::Task<ClusterView> Surveyor::survey() {
     }
     for (const catalogue::Member& member : out.catalogue->nodes) {
         const auto it = reports.find(member.node);
-        out.view.nodes.push_back(node_of(member, it == reports.end() ? nullptr : &it->second, out));
-        out.view.nodes.back().shards = member.shards;
-        if (it != reports.end()) out.view.nodes.back().bulk_room = it->second.bulk_room;
+        placement::Node& node = out.view.nodes.emplace_back(
+            node_of(member, it == reports.end() ? nullptr : &it->second, out));
+        node.shards = member.shards;
+        node.region = member.region;
+        node.tags = member.tags;
+        if (it == reports.end()) continue;
+        node.bulk_room = it->second.bulk_room;
+        for (const auto& [region, micros] : it->second.round_trips) {
+            if (member.region.empty()) break;
+            uint64_t& shortest =
+                out.view.round_trips_us.try_emplace(std::minmax(region, member.region), micros)
+                    .first->second;
+            shortest = std::min(shortest, micros);
+        }
     }
     for (const catalogue::Keyspace& k : out.catalogue->keyspaces)
         for (const catalogue::RingCopy& copy : k.ring.copies)
@@ -233,6 +251,7 @@ port::Task<ClusterView> Surveyor::survey() {
                                    wanted_copies(*out.catalogue, group),
                                    is_pinned(*out.catalogue, group), !serves});
         out.view.groups.back().is_bulk = keyspace && kv::is_bulk(keyspace->facet());
+        out.view.groups.back().goal = goal_of(*out.catalogue, out.view.groups.back().name);
         // An idle group is no load, so the groups of topics, files and queues each form a pool.
         if (const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
             kv::is_numbered(facet))

@@ -36,7 +36,15 @@ struct NodeReport {
     bool may_lead = true;
     bool transferred = false;  // an operator recently moved a leadership away from the node
     std::vector<LedGroup> groups{};
-    uint64_t bulk_room = 0;  // follows the fields unless it is 0, as it is before level 7
+    struct RoundTrip {
+        std::string region;
+        uint64_t micros = 0;
+        bool operator==(const RoundTrip&) const = default;
+        WIRE_FIELDS(region, micros)
+    };
+    // These follow the fields, each only if it or the next one is set. Neither is before level 7.
+    uint64_t bulk_room = 0;
+    std::vector<RoundTrip> round_trips{};
     bool operator==(const NodeReport&) const = default;
     // The cluster ID is encoded before these fields, with a fixed size.
     WIRE_FIELDS(node, generation, room, may_lead, transferred, groups)

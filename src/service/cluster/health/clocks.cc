@@ -4,6 +4,7 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/health/findings.h"
+#include "service/node/shard/link_calls.h"
 #include "service/node/shard/node_shard.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -39,9 +40,15 @@ port::Task<std::optional<Duration>> ClockWatch::ask(catalogue::Member member, Wa
                                                     Instant at) {
     const auto& clock = access_.shard().clock();
     const Instant asked = clock.now();
-    const auto answer = co_await access_.call(member, kClock, {}, kClocksAnswerTime);
+    // Between regions, the round trips that open a connection would spoil the reading.
+    const Duration distance = access_.round_trip(member.node);
+    auto asking = distance == Duration()
+                      ? access_.call(member, kClock, {}, kClocksAnswerTime)
+                      : access_.first().link_calls().call(member.node, rpc::Lane::Normal, kClock,
+                                                          {}, kClocksAnswerTime + distance);
+    const auto answer = co_await std::move(asking);
     const Duration took = clock.now() - asked;
-    if (!answer || took > kRoundMost) co_return std::nullopt;
+    if (!answer || took > kRoundMost + distance) co_return std::nullopt;
     wire::Reader in(*answer);
     const auto micros = static_cast<int64_t>(in.u64());
     if (!in.ok()) co_return std::nullopt;

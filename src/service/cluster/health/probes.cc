@@ -90,7 +90,8 @@ bool serves_ring(ap::Links& links, const ap::View& view) {
 Check running_check(const ClusterAccess& access) {
     if (access.closing()) return {"running", "this node is being stopped"};
     const catalogue::Member* own = access.catalogue()->find(access.self());
-    return {"running", own && own->active() ? "" : "this node is drained, or being drained"};
+    const bool serves = own && (own->active() || own->state == catalogue::NodeState::Gateway);
+    return {"running", serves ? "" : "this node is drained, or being drained"};
 }
 
 // Connections decide first, because a leader under load may answer late. But lost nodes stay in the

@@ -93,6 +93,7 @@ port::Task<admin::NodeStatus> node_status(ClusterAccess& access) {
         if (contact.through) member.through = contact.through.value;
         member.state = word_of(m.state);
         member.zone = m.zone;
+        member.region = m.region;
         out.members.push_back(std::move(member));
     }
     const auto reached = connected_nodes(shards, access.self());

@@ -3,11 +3,13 @@
 #include <algorithm>
 
 #include "core/catalogue/partitions.h"
+#include "core/catalogue/regions.h"
 #include "core/catalogue/restore.h"
 #include "core/catalogue/rings.h"
 #include "core/catalogue/units.h"
 #include "core/dial/words.h"
 #include "core/feed/history.h"
+#include "core/placement/fit.h"
 #include "core/site/phase.h"
 #include "core/store/fence.h"
 #include "service/cluster/health/modes.h"
@@ -192,12 +194,20 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                             numbers_of(now));
     if (change.what == KeyspaceChange::What::Set) return settings_of(change, now);
     TRY(check_unit_stays(now, change.name));
-    std::vector<catalogue::Birth> nodes = access_.births(now);
+    std::vector<catalogue::Birth> nodes = allowed_for(now, change.name, access_.births(now));
+    const placement::Goal goal = goal_of(now, change.name);
     for (const NodeId node : change.on) {
         const catalogue::Member* member = now.find(node);
         if (member && !member->active())
             return fail(Errc::Conflict,
-                        "node " + to_string(node) + " is being drained. Choose another one");
+                        "node " + to_string(node) +
+                            (member->state == catalogue::NodeState::Gateway ? " is a gateway"
+                                                                            : " is being drained") +
+                            ". Choose another one");
+        if (member && !may_hold(*member, goal))
+            return fail(Errc::Conflict, "node " + to_string(node) +
+                                            " may not hold the keyspace, whose goal is " +
+                                            options_of(goal) + ". Choose another one");
         if (member && std::ranges::count(nodes, node, &catalogue::Birth::node) == 0)
             return fail(Errc::Conflict, "node " + to_string(node) +
                                             " is not connected. Start it, or choose another one");
@@ -227,13 +237,16 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
     // A built-in keyspace needs only a majority, so its first command works with a node down.
     const kv::Facet facet = kv::facet_of(change.name);
     const size_t needed = facet == kv::Facet::None ? wish.copies : wish.copies / 2 + 1;
+    if (const uint32_t allowed = nodes_for(now, goal); allowed < all && allowed < needed)
+        return fail(Errc::Conflict, "keyspace " + change.name + " would miss its goal: " +
+                                        obstacle_to(now, goal, wish.copies));
     if (nodes.size() < needed && wish.copies <= all)
         return fail(
             Errc::Unavailable,
             std::to_string(wish.copies) + " replicas need as many nodes, but only " +
-                std::to_string(nodes.size()) + " of " + std::to_string(all) +
+                std::to_string(nodes.size()) + " of " + std::to_string(nodes_for(now, goal)) +
                 " are connected. Start the others, or ask for fewer replicas with --copies");
-    wish.members = catalogue::choose(now, nodes, wish.copies, facet);
+    wish.members = catalogue::choose(now, nodes, wish.copies, change.name);
     Catalogue next = TRY(catalogue::with(now, wish));
     in(next, next.find(change.name)->id).settings.terms = terms_of(change, {});
     TRY(set_mode(next, change.name, change.mode, nodes));

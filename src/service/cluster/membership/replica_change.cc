@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "core/catalogue/regions.h"
+#include "core/placement/fit.h"
 #include "service/cluster/home_shard.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -74,6 +76,12 @@ port::Task<Result<void>> change_here(NodeShard& home, GroupId group, raft::Chang
                 Errc::InvalidArgument,
                 "node " + to_string(node) +
                     " receives no replicas, because it is not active. Run asterias node list");
+    if (const auto* member = known->find(comes(change)))
+        if (const placement::Goal goal = goal_of(*known, keyspace); !may_hold(*member, goal))
+            co_return fail(Errc::InvalidArgument,
+                           "node " + to_string(member->node) + " may not hold keyspace " +
+                               keyspace + ", whose goal is " + options_of(goal) +
+                               ". Choose another node, or run asterias placement set");
     if (before.role == raft::Role::Leader && !force)
         if (auto fine = unforced({change, before, *known, wanted_copies(*known, group), keyspace,
                                   home.peers().within_reach()});

@@ -67,6 +67,13 @@ port::Task<Result<Bytes>> ReplicaChanger::run_here(ReplicaChange change) {
         surveyor_.note_transfer();
     if (change.what == ReplicaChange::What::Transfer && change.node == access_.self())
         co_return Bytes::copy(to_json(admin::Progress{.done = true}).text());
+    // Writes wait during a transfer, so the balancer's choice must have nearly caught up.
+    constexpr uint64_t kEntriesBehindMost = 1000;
+    if (change.what == ReplicaChange::What::Transfer && change.planned_for)
+        for (const auto& peer : here->raft.peers)
+            if (peer.member.node == change.node &&
+                peer.match.value + kEntriesBehindMost < here->raft.commit.value)
+                co_return fail(Errc::Limit, "node " + to_string(change.node) + " is catching up");
 
     log_.info("keyspace " + change.keyspace + ": received the order to " + describe(change));
     std::optional<std::string> warning;

@@ -9,6 +9,7 @@
 #include "service/cluster/health/modes.h"
 #include "service/cluster/repair/ledger.h"
 #include "service/node/identity/keyspaces.h"
+#include "wire/text.h"
 
 namespace asterias::node {
 namespace {
@@ -78,9 +79,12 @@ admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member&
                               .zone = m.zone,
                               .copies = held.copies,
                               .leads = held.leads,
-                              .bytes = held.bytes};
+                              .bytes = held.bytes,
+                              .region = m.region,
+                              .tags = m.tags};
     if (!node.up()) row.away_seconds = static_cast<uint64_t>(seen.away.at(m.node) / seconds(1));
     if (m.active() && node.presence != placement::Presence::Lost) return row;
+    if (m.state == catalogue::NodeState::Gateway && held.copies == 0) return row;
     const auto moves = static_cast<double>(held.copies + held.leads);
     row.bytes_left = held.bytes - held.sent;
     row.seconds_left = static_cast<uint64_t>(held.seconds + moves * kSecondsOfAMove + 0.5);
@@ -252,11 +256,14 @@ port::Task<Result<void>> Roster::move(NodeChange order, const ClusterView& seen)
 }
 
 port::Task<Result<Joined>> Roster::admit(JoinRequest request) {
-    const catalogue::Member member{{},
-                                   request.nonce,
-                                   address_of(request.peer_address),
-                                   address_of(request.door_address),
-                                   request.zone};
+    const catalogue::Member member{
+        .nonce = request.nonce,
+        .peer = address_of(request.peer_address),
+        .door = address_of(request.door_address),
+        .zone = request.zone,
+        .state = request.is_gateway ? NodeState::Gateway : NodeState::Active,
+        .region = request.region,
+        .tags = wire::split_words(request.tags, ",")};
     const auto entry = [&member](const Catalogue& c) {
         return std::ranges::find(c.nodes, member.nonce, &catalogue::Member::nonce);
     };
@@ -277,6 +284,11 @@ port::Task<Result<Joined>> Roster::admit(JoinRequest request) {
                 return fail(Errc::Conflict,
                             "this directory was given a lost place. Start it with --replace " +
                                 to_string(entry(now)->node));
+            if (now.level < kv::Level::Histories &&
+                (request.is_gateway || !member.region.empty() || !member.tags.empty()))
+                return fail(Errc::Conflict,
+                            "--gateway, --region and --tags need all nodes at this version. "
+                            "First run asterias upgrade finalize");
             const Catalogue before = TRY(with_own_entry(now));
             return pinned(TRY(joined(before, member)));
         }));
@@ -326,6 +338,13 @@ Result<Catalogue> Roster::with_own_entry(const Catalogue& now) const {
     member.zone = own_.zone;
     member.life = own_.life;
     if (now.level >= kv::Level::Packs) member.shards = own_.shards;
+    if (now.level >= kv::Level::Histories) {
+        member.region = own_.region;
+        member.tags = own_.tags;
+        // The setting `gateway` does not override a drain or a removal.
+        if (member.state != own_.state && (member.active() || member.state == NodeState::Gateway))
+            if (auto next = with(now, own_.node, own_.state, false)) return next;
+    }
     if (member == *entry) return now;
     // This node takes the address even if the catalogue still lists another moved node there.
     Catalogue moved = now;
@@ -339,6 +358,14 @@ port::Task<> Roster::keep_own_entry(catalogue::Member own) {
         e && !e->zone.empty() && e->zone != own_.zone)
         log_.warn("this node was in zone " + e->zone + ", and was now started " +
                   (own_.zone.empty() ? "without --zone" : "in zone " + own_.zone));
+    if (const auto* e = access_.catalogue()->find(own_.node);
+        e && !e->region.empty() && e->region != own_.region)
+        log_.warn("this node was in region " + e->region + ", and was now started " +
+                  (own_.region.empty() ? "without --region" : "in region " + own_.region));
+    if (const auto* e = access_.catalogue()->find(own_.node); e && e->active() && !own_.active())
+        if (const auto next = with(*access_.catalogue(), own_.node, own_.state, false); !next)
+            log_.warn("this node keeps its replicas for now, despite --gateway: " +
+                      next.error().context);
     for (bool was_there = false; !access_.closing();) {
         const CataloguePtr known = access_.catalogue();
         const auto wanted = with_own_entry(*known);

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/regions.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -30,8 +32,10 @@ Bytes encode(const JoinRequest& r) {
     wire::Writer out;
     out.u64(r.nonce).bytes(r.peer_address.host).u16(r.peer_address.port);
     out.bytes(r.door_address.host).u16(r.door_address.port).u64(r.replace.value).bytes(r.zone);
-    if (const trust::Applicant& a = r.applicant; !a.key.empty())
+    const bool has_place = !r.region.empty() || !r.tags.empty() || r.is_gateway;
+    if (const trust::Applicant& a = r.applicant; !a.key.empty() || has_place)
         out.bytes(a.key).bytes(a.token).bytes(a.signature);
+    if (has_place) out.bytes(r.region).bytes(r.tags).u8(r.is_gateway);
     return out.take();
 }
 
@@ -44,6 +48,14 @@ Result<JoinRequest> decode_join(const Bytes& bytes) {
     r.replace = NodeId(in.u64());
     r.zone = in.bytes().str();
     if (!in.at_end()) r.applicant = {in.bytes().str(), in.bytes().str(), in.bytes().str()};
+    if (!in.at_end()) {
+        r.region = in.bytes().str();
+        r.tags = in.bytes().str();
+        r.is_gateway = in.u8() != 0;
+    }
+    const auto tags = catalogue::labels_in(r.tags);
+    if (catalogue::region_in(r.region) != r.region || !tags || join_text(*tags, ",") != r.tags)
+        in.set_failed();
     constexpr size_t kHostMax = 255;
     if (!in.ok() || !in.at_end() || r.nonce == 0 || !catalogue::check_zone(r.zone) ||
         std::max(r.peer_address.host.size(), r.door_address.host.size()) > kHostMax)

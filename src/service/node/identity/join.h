@@ -13,6 +13,8 @@ struct JoinRequest {
     NodeId replace;  // the node whose place it takes, or 0 for a new node
     std::string zone{};
     trust::Applicant applicant{};
+    std::string region{}, tags{};
+    bool is_gateway = false;
 };
 struct Joined {
     NodeId node;

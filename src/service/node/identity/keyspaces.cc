@@ -68,8 +68,10 @@ router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
     routes.moving = catalogue.moving();
     routes.has_transactions = catalogue.level >= kv::Level::Sections;
     routes.has_crossing_scripts = catalogue.level >= kv::Level::Packs;
-    for (const catalogue::Member& member : catalogue.nodes)
+    for (const catalogue::Member& member : catalogue.nodes) {
         routes.zones[member.node] = member.zone;
+        if (!member.region.empty()) routes.regions[member.node] = member.region;
+    }
     for (const auto& k : catalogue.keyspaces) {
         if (k.entries_before) routes.entries_before[k.group()] = k.entries_before;
         if (k.owner) continue;

@@ -52,7 +52,9 @@ struct Options {
     std::vector<port::Address> more_joins;  // other nodes, which are asked in turn with `join`
     std::string listen_host;                // the peer port's bind host, if peer_address differs
     NodeId replace;  // the node with a lost directory that this joining node replaces, or 0
-    std::string zone;
+    std::string zone, region;
+    std::string tags;         // separated by commas
+    bool is_gateway = false;  // the node holds no replicas
     std::string join_token;
     port::Keyring* keyring = nullptr;    // outlives the node; required for a secured cluster
     kv::Level knows = kv::kNewestLevel;  // tests lower this to simulate an earlier version

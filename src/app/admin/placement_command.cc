@@ -1,0 +1,210 @@
+// asterias placement: the regions of a cluster, and the goals by which keyspaces are placed there.
+#include <cstdio>
+
+#include "app/admin/invocation.h"
+#include "base/ascii.h"
+#include "base/text.h"
+#include "client/console/text.h"
+#include "core/catalogue/fragments.h"
+#include "core/catalogue/regions.h"
+#include "core/placement/fit.h"
+#include "service/cluster/regions/goals.h"
+#include "service/cluster/services.h"
+#include "service/fragment/status.h"
+
+namespace asterias::app {
+namespace {
+
+using placement::Goal;
+using placement::Survival;
+
+struct GoalChange {
+    std::string name, goal;  // the options that now hold for the keyspace
+    bool exists = false;
+    JSON_FIELDS(name, goal, exists)
+};
+
+// A shell would expand `*`, so the name may be left out.
+std::string goal_name_in(const Arguments& arguments) {
+    return arguments.has("name") ? arguments.text("name") : std::string(catalogue::kAllKeys);
+}
+
+std::string subject_of_goal(const std::string& name) {
+    return name == catalogue::kAllKeys ? "each keyspace without a goal of its own" : name;
+}
+
+Result<Goal> goal_in(const Arguments& arguments) {
+    if (arguments.op() == "clear") return Goal();
+    Goal goal{.home = TRY(catalogue::region_in(arguments.text("home"))),
+              .regions = TRY(catalogue::labels_in(arguments.text("regions"))),
+              .tags = TRY(catalogue::labels_in(arguments.text("tags")))};
+    const std::string failure = lower_case(arguments.text("survive"));
+    for (const Survival one : {Survival::Zone, Survival::Region})
+        if (failure == word_of(one)) goal.survives = one;
+    if (failure != word_of(goal.survives))
+        return fail(Errc::InvalidArgument, "survive: takes zone or region");
+    if (goal != Goal()) return goal;
+    return fail(Errc::InvalidArgument,
+                "give --home, --survive, --regions or --tags. To remove a goal, run asterias "
+                "placement clear");
+}
+
+// Without a goal of its own, a keyspace falls back on that of all keyspaces.
+admin::Plan plan_of_goal(const catalogue::Catalogue& next, const Arguments& order) {
+    const std::string name = goal_name_in(order);
+    const std::string options = options_of(goal_of(next, name));
+    admin::Plan plan{{"place " + subject_of_goal(name) +
+                      (options.empty() ? " without a goal" : " with " + options)}};
+    if (order.flag("force") || order.op() == "clear") return plan;
+    plan.obstacles = obstacles_to(next, name);
+    std::set<std::string> known;
+    for (const catalogue::Member& member : next.nodes)
+        known.insert(member.region);
+    for (const std::string& region : goal_of(next, name).regions)
+        if (!known.contains(region)) plan.obstacles.push_back("no node is in the region " + region);
+    if (!plan.obstacles.empty())
+        plan.obstacles.back() += ". With --force, the goal is stored, and waits for such nodes";
+    return plan;
+}
+
+AdminReply list_goals(const AdminTarget& target, const Arguments&) {
+    const node::ClusterView seen = co_await target.cluster.surveyor().survey();
+    admin::Placement all = placement_of(seen, target.cluster.balance());
+    const auto files = std::ranges::find(all.goals, goal_name_of(*seen.catalogue, "@files"),
+                                         &admin::Placement::Goal::name);
+    if (files != all.goals.end() && files->met == true && fragment_use_of(*seen.catalogue))
+        if (const auto status = co_await fragment::describe(target.access);
+            !status || !status->counted || status->census.bytes_left > 0) {
+            files->met = false;
+            files->what = "The fragments of large files are still being counted or moved";
+            files->next = "asterias storage status shows the progress, and any obstacle.";
+        }
+    co_return admin::to_json(all);
+}
+
+AdminReply check_goal(const AdminTarget& target, const Arguments& arguments) {
+    const Arguments order = CO_TRY(checked_arguments(arguments, {"set", "clear"}));
+    const Goal goal = CO_TRY(goal_in(order));
+    const auto recorded = CO_TRY(co_await target.access.read_record());
+    const auto next = CO_TRY(with_goal(recorded.catalogue, goal_name_in(order), goal));
+    co_return admin::to_json(plan_of_goal(next, order));
+}
+
+AdminReply change_goal(const AdminTarget& target, const Arguments& arguments) {
+    CO_TRY(expect_no_dry_run(arguments));
+    const Goal goal = CO_TRY(goal_in(arguments));
+    const std::string name = goal_name_in(arguments);
+    const node::ClusterAccess::Change change =
+        [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+        catalogue::Catalogue next = TRY(with_goal(now, name, goal));
+        TRY(plan_of_goal(next, arguments).verdict());
+        return next;
+    };
+    const auto stored = CO_TRY(co_await target.access.change_catalogue(change));
+    const bool exists = name == catalogue::kAllKeys || name.starts_with('@') || stored.find(name);
+    co_return admin::to_json(GoalChange{name, options_of(goal_of(stored, name)), exists});
+}
+
+std::string text_of(const GoalChange& change) {
+    const std::string subject = subject_of_goal(change.name);
+    if (change.goal.empty()) return "No goal holds for " + subject + ".";
+    if (!change.exists)
+        return "There is no keyspace " + subject + " yet. If one is created, its goal is " +
+               change.goal + ".";
+    return "The goal of " + subject + " is " + change.goal +
+           ".\nReplicas and leaders move in the background. asterias placement list shows "
+           "when the goal is met.";
+}
+
+std::string or_dash(const std::string& text) { return text.empty() ? "-" : text; }
+
+void print_goals(const json::Value& reply, const Arguments&) {
+    const auto all = admin::from_json<admin::Placement>(reply);
+    const auto numbers = [](const std::vector<uint64_t>& nodes) {
+        return or_dash(join_text(nodes, ",", [](uint64_t one) { return std::to_string(one); }));
+    };
+    std::vector<std::vector<std::string>> regions{
+        {"region", "nodes", "down", "copies", "leads", "round trips"}};
+    for (const admin::Placement::Region& region : all.regions) {
+        std::vector<std::string> trips;
+        for (const auto& [from, to, micros] : all.round_trips)
+            if (from == region.name || to == region.name)
+                trips.push_back((from == region.name ? to : from) + " " +
+                                std::to_string((micros + 500) / 1000) + " ms");
+        regions.push_back({or_dash(region.name), numbers(region.nodes), numbers(region.down),
+                           std::to_string(region.copies), std::to_string(region.leads),
+                           or_dash(join_text(trips, ", "))});
+    }
+    std::vector<std::vector<std::string>> goals{
+        {"keyspace", "home", "survive", "regions", "tags", "groups", "met"}};
+    std::string missed;
+    for (const admin::Placement::Goal& goal : all.goals) {
+        goals.push_back({goal.name, or_dash(goal.home), or_dash(goal.survive),
+                         or_dash(join_text(goal.regions, ",")), or_dash(join_text(goal.tags, ",")),
+                         std::to_string(goal.groups),
+                         !goal.met   ? "-"
+                         : *goal.met ? "yes"
+                                     : "no"});
+        if (goal.what) missed += *goal.what + ". " + goal.next.value_or("") + "\n";
+    }
+    const std::string below = all.goals.empty() ? "No keyspace has a goal.\n" : table_text(goals);
+    std::fputs((table_text(regions) + "\n" + below + missed).c_str(), stdout);
+}
+
+int run_goal_change(Invocation& call) {
+    if (call.arguments.flag("dry_run"))
+        return run_check(call, {"name", "home", "survive", "regions", "tags", "force"});
+    const std::string body = TRY_OR_EXIT(call.ask());
+    return call.print(body, text_of(admin::from_text<GoalChange>(body)));
+}
+
+}  // namespace
+
+AdminCommand placement_command() {
+    const Parameter name{
+        .name = "name",
+        .help =
+            "Name of a keyspace, or @queues, @topics, @files or @sql; by default, all keyspaces "
+            "without a goal of their own",
+        .position = "KEYSPACE"};
+    return {.name = "placement",
+            .help = "Show the regions, and choose where keyspaces keep their replicas",
+            .operations = {
+                {.name = "list",
+                 .help = "Show the regions, their round trips, and whether each goal is met",
+                 .footer = "Example: asterias placement list",
+                 .handler = list_goals,
+                 .print = print_goals},
+                {.name = "set",
+                 .help = "Replace the goal of a keyspace, and move its replicas in the background",
+                 .footer = "Example: asterias placement set cart --home eu --survive region",
+                 .changes = true,
+                 .parameters =
+                     {name,
+                      {.name = "home",
+                       .help = "Region of the leader; it also has all replicas, "
+                               "unless --survive is region"},
+                      {.name = "survive",
+                       .help = "The loss that the keyspace must survive",
+                       .choices = {"zone", "region"}},
+                      {.name = "regions",
+                       .help = "The only regions that may hold replicas, such as eu-west,eu-north"},
+                      {.name = "tags",
+                       .help = "Tags that each node with a replica must have, such as ssd"},
+                      {.name = "force",
+                       .type = Parameter::Type::Flag,
+                       .help = "Store the goal even if the present nodes cannot meet it"},
+                      dry_run_parameter()},
+                 .handler = change_goal,
+                 .run = run_goal_change},
+                {.name = "clear",
+                 .help = "Remove the goal of a keyspace",
+                 .footer = "Example: asterias placement clear cart",
+                 .changes = true,
+                 .parameters = {name, dry_run_parameter()},
+                 .handler = change_goal,
+                 .run = run_goal_change},
+                check_operation(check_goal, {"set", "clear"})}};
+}
+
+}  // namespace asterias::app

@@ -1,0 +1,71 @@
+// The goals of `asterias placement`.
+#include <algorithm>
+
+#include "app/apply/cluster.h"
+#include "base/text.h"
+#include "core/catalogue/regions.h"
+
+namespace asterias::app::apply {
+namespace {
+
+void check_placement(const Kind&, const std::string&, Object& goal, Mistakes& mistakes) {
+    if (const auto home = catalogue::region_in(goal["home"]);
+        passes(home, "home", mistakes) && goal.has("home"))
+        goal.values["home"] = *home;
+    for (const char* field : {"regions", "tags"})
+        if (const auto labels = catalogue::labels_in(join_text(items_in(goal[field]), ","));
+            passes(labels, field, mistakes) && goal.has(field))
+            goal.values[field] = list_of(*labels);
+}
+
+Result<Objects> read_placements(const Kind&, Cluster& cluster) {
+    Objects all;
+    const json::Value reply = TRY(cluster.get("placement"));
+    for (const json::Value& row : reply.array("goals"))
+        if (row.string("name") != "system")
+            all[row.string("name")].values = {{"home", row.string("home")},
+                                              {"survive", row.string("survive")},
+                                              {"regions", list_of(row.array("regions"))},
+                                              {"tags", list_of(row.array("tags"))}};
+    return all;
+}
+
+// The command replaces a whole goal, and a key that the file does not name has to stay.
+Values placement_options(const Change& change) {
+    if (!change.wanted) return {{"name", change.name}};
+    Values options = change.wanted->values;
+    if (change.present)
+        options.insert(change.present->values.begin(), change.present->values.end());
+    for (const char* field : {"regions", "tags"})
+        options[field] = join_text(items_in(options[field]), ",");
+    options["name"] = change.name;
+    return options;
+}
+
+Result<> find_placement_obstacles(Cluster& cluster, const Change& change, Mistakes& obstacles) {
+    Values query = placement_options(change);
+    query.insert({{"op", "check"}, {"of", change.wanted ? "set" : "clear"}});
+    return add_obstacles(cluster.post("placement", query), obstacles);
+}
+
+Result<> change_placement(Cluster& cluster, const Change& change) {
+    return cluster.run("placement", change.wanted ? "set" : "clear", placement_options(change));
+}
+
+}  // namespace
+
+Kind placement_kind() {
+    return {.name = "placement",
+            .fields = {{"home"},
+                       {"survive", Type::Text, "", Use::Changeable, {"zone", "region"}},
+                       {"regions", Type::List},
+                       {"tags", Type::List},
+                       {"force", Type::Flag, "0", Use::Hint}},
+            .check = check_placement,
+            .read = read_placements,
+            .find_obstacles = find_placement_obstacles,
+            .store = change_placement,
+            .remove = change_placement};
+}
+
+}  // namespace asterias::app::apply

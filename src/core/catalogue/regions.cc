@@ -1,0 +1,199 @@
+#include "core/catalogue/regions.h"
+
+#include <algorithm>
+
+#include "base/ascii.h"
+#include "base/text.h"
+#include "core/catalogue/nodes.h"
+#include "core/catalogue/units.h"
+#include "core/placement/fit.h"
+#include "core/placement/limits.def"
+#include "wire/text.h"
+
+namespace asterias::catalogue {
+namespace {
+
+using placement::Goal;
+using placement::kGoalsMax;
+using placement::kLabelsMax;
+using placement::Survival;
+
+bool is_label(std::string_view name) {
+    return name.size() <= kNameBytesMax &&
+           name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-.=") == name.npos;
+}
+
+std::string nodes_text(size_t count) {
+    return std::to_string(count) + (count == 1 ? " active node" : " active nodes");
+}
+
+// Returns how many replicas fit into these regions or zones, if none gets more than `share`.
+size_t capacity_of(const std::map<std::string, size_t>& nodes, size_t share) {
+    size_t capacity = 0;
+    for (const auto& [place, count] : nodes)
+        capacity += std::min(count, share);
+    return capacity;
+}
+
+// The catalogue is on all nodes, so no goal confines it. But no keyspace can be repaired without
+// its majority, so it spreads over the regions if that can keep a majority alive.
+Goal goal_of_system(const Catalogue& catalogue) {
+    if (catalogue.goals.empty()) return {};
+    const auto usual = catalogue.goals.find(std::string(kAllKeys));
+    return {.home = usual == catalogue.goals.end() ? "" : usual->second.home,
+            .survives = regions_of(catalogue).size() >= 3 ? Survival::Region : Survival::Unstated};
+}
+
+Result<void> check_goal_name(const Catalogue& catalogue, std::string_view name) {
+    if (name == kAllKeys || name == kSqlGoal || name == "default") return {};
+    if (name == "system")
+        return fail(Errc::InvalidArgument,
+                    "the keyspace system takes no goal, because it spreads over all regions");
+    const std::string_view whole = unit_of(name.substr(0, name.find('~')));
+    if (whole != name)
+        return fail(Errc::InvalidArgument, std::string(name) + " is a part of " +
+                                               std::string(whole) + ", so give that name instead");
+    if (kv::facet_of(name) != kv::Facet::None || catalogue.find(name)) return {};
+    return check_name(name);
+}
+
+Result<void> check_goal(const Goal& goal) {
+    if (goal.survives == Survival::Zone && goal.home.empty())
+        return fail(Errc::InvalidArgument,
+                    "--survive zone keeps all replicas in one region, so name it with --home");
+    if (!goal.home.empty() && !placement::allows(goal, goal.home, goal.tags))
+        return fail(Errc::InvalidArgument, "the home " + goal.home + " is not among --regions");
+    return {};
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> labels_in(std::string_view text) {
+    std::set<std::string> labels;
+    for (const std::string& word : wire::split_words(text, ",; \t")) {
+        if (!is_label(lower_case(word)))
+            return fail(Errc::InvalidArgument,
+                        "'" + without_controls(word) + "' is not a valid name. A region or tag " +
+                            "has up to " + std::to_string(kNameBytesMax) +
+                            " of the characters a-z 0-9 _ - . =, such as eu-west");
+        labels.insert(lower_case(word));
+    }
+    if (labels.size() <= kLabelsMax) return std::vector(labels.begin(), labels.end());
+    return fail(Errc::InvalidArgument,
+                "the list has more than " + std::to_string(kLabelsMax) + " names (labels-max)");
+}
+
+Result<std::string> region_in(std::string_view text) {
+    const auto labels = TRY(labels_in(text));
+    if (labels.size() > 1) return fail(Errc::InvalidArgument, "name only one region");
+    return labels.empty() ? "" : labels.front();
+}
+
+std::set<std::string> regions_of(const Catalogue& catalogue) {
+    std::set<std::string> regions;
+    for (const Member& member : catalogue.nodes)
+        if (member.active() && !member.region.empty()) regions.insert(member.region);
+    return regions;
+}
+
+std::string goal_name_of(const Catalogue& catalogue, std::string_view keyspace) {
+    std::string name(unit_of(keyspace.substr(0, keyspace.find('~'))));
+    return name == "system" || catalogue.goals.contains(name) ? name : std::string(kAllKeys);
+}
+
+Goal goal_of(const Catalogue& catalogue, std::string_view keyspace) {
+    if (keyspace == "system" || catalogue.goals.empty()) return goal_of_system(catalogue);
+    const auto found = catalogue.goals.find(goal_name_of(catalogue, keyspace));
+    return found == catalogue.goals.end() ? Goal() : found->second;
+}
+
+bool may_hold(const Member& member, const Goal& goal) {
+    return member.active() && placement::allows(goal, member.region, member.tags);
+}
+
+uint32_t nodes_for(const Catalogue& catalogue, const Goal& goal) {
+    return static_cast<uint32_t>(std::ranges::count_if(
+        catalogue.nodes, [&goal](const Member& member) { return may_hold(member, goal); }));
+}
+
+std::vector<Birth> allowed_for(const Catalogue& catalogue, std::string_view keyspace,
+                               std::vector<Birth> nodes) {
+    const Goal goal = goal_of(catalogue, keyspace);
+    std::erase_if(nodes, [&](const Birth& birth) {
+        const Member* member = catalogue.find(birth.node);
+        return member && !placement::allows(goal, member->region, member->tags);
+    });
+    return nodes;
+}
+
+std::string obstacle_to(const Catalogue& catalogue, const Goal& goal, uint32_t copies) {
+    std::map<std::string, size_t> in_region, in_zone_at_home;
+    for (const Member& member : catalogue.nodes) {
+        if (!may_hold(member, goal)) continue;
+        ++in_region[member.region];
+        if (member.region == goal.home) ++in_zone_at_home[member.zone];
+    }
+    const std::string replicas = std::to_string(copies) + (copies == 1 ? " replica" : " replicas");
+    const std::string fewer = ", or ask for fewer replicas (asterias keyspace set NAME --copies N)";
+    if (const uint32_t allowed = nodes_for(catalogue, goal); allowed < copies)
+        return "it has " + replicas + ", but --regions and --tags allow " + nodes_text(allowed) +
+               ". Start nodes with that --region and those --tags" + fewer;
+    const size_t at_home = goal.home.empty() ? copies : capacity_of(in_zone_at_home, copies);
+    if (at_home < (goal.survives == Survival::Region ? 1 : copies))
+        return "it has " + replicas + ", but its home " + goal.home + " has " +
+               nodes_text(at_home) + " that may hold one. Start nodes with --region " + goal.home +
+               (at_home > 0 ? fewer : "");
+    if (goal.survives == Survival::Unstated) return {};
+    const std::string place(word_of(goal.survives));
+    if (copies < 3)
+        return "it has " + replicas + ", and needs three to survive the loss of a " + place +
+               ". Run asterias keyspace set NAME --copies 3";
+    in_region.erase("");
+    in_zone_at_home.erase("");
+    const size_t share = placement::minority_of(copies);
+    const bool is_zone = goal.survives == Survival::Zone;
+    if (capacity_of(is_zone ? in_zone_at_home : in_region, share) >= copies) return {};
+    return "a " + place + " may have only " + std::to_string(share) + " of its " + replicas +
+           ", and the nodes " + (is_zone ? "of " + goal.home : "that may hold them") +
+           " are in too few " + place + "s for that. Start nodes with another --" + place +
+           ", or leave out --survive";
+}
+
+std::vector<std::string> obstacles_to(const Catalogue& catalogue, std::string_view name) {
+    std::map<uint32_t, std::string> examples;  // by the number of replicas
+    for (const Keyspace& keyspace : catalogue.keyspaces)
+        if (goal_name_of(catalogue, keyspace.name) == name)
+            examples.try_emplace(keyspace.copies, keyspace.name);
+    if (examples.empty()) examples[std::min(kUsualCopies, active_nodes(catalogue))] = name;
+    std::vector<std::string> obstacles;
+    for (const auto& [copies, keyspace] : examples)
+        if (const std::string why = obstacle_to(catalogue, goal_of(catalogue, keyspace), copies);
+            !why.empty())
+            obstacles.push_back("the goal cannot be met for " + keyspace + ", because " + why);
+    return obstacles;
+}
+
+Result<Catalogue> with_goal(const Catalogue& catalogue, std::string_view name, const Goal& goal) {
+    Catalogue next = changed(catalogue);
+    if (goal == Goal()) {
+        if (next.goals.erase(std::string(name)) > 0) return next;
+        return fail(Errc::NotFound, without_controls(name) +
+                                        " has no goal of its own. Run asterias placement list");
+    }
+    if (catalogue.level < kv::Level::Histories)
+        return fail(Errc::Conflict,
+                    "goals need all nodes at this version. First run asterias upgrade finalize");
+    TRY(check_goal_name(catalogue, name));
+    TRY(check_goal(goal));
+    if (const Keyspace* k = catalogue.find(name);
+        k && k->ring.owners && (!goal.home.empty() || goal.survives != Survival::Unstated))
+        return fail(Errc::InvalidArgument,
+                    "a keyspace of the mode ap has no leader and no majority, so it takes only "
+                    "--regions and --tags");
+    next.goals[std::string(name)] = goal;
+    if (next.goals.size() <= kGoalsMax) return next;
+    return fail(Errc::Limit, "the cluster has " + std::to_string(kGoalsMax) +
+                                 " goals. Remove one with asterias placement clear (goals-max)");
+}
+
+}  // namespace asterias::catalogue

@@ -1,0 +1,47 @@
+// core/catalogue/regions.h: the regions of the nodes, and the goals of the keyspaces
+// (docs/internals/adr/0118-regions.md).
+// 1. A goal belongs to a name, so it holds from the birth of a keyspace, and outlives a drop.
+// 2. Partitions have the goal of their keyspace, and the keyspaces of a unit have that of the unit.
+// 3. The goal of kAllKeys holds for each keyspace that has none of its own.
+// Threading: pure functions.
+#pragma once
+
+#include <set>
+
+#include "core/catalogue/catalogue.h"
+
+namespace asterias::catalogue {
+
+// The name of the goal of all PostgreSQL servers, which are no keyspaces.
+inline constexpr std::string_view kSqlGoal = "@sql";
+
+// Parses a region or a list of regions or tags, and returns the names in lower case, ascending.
+// Errors: InvalidArgument.
+Result<std::vector<std::string>> labels_in(std::string_view text);
+Result<std::string> region_in(std::string_view text);
+
+// The regions that have an active node.
+std::set<std::string> regions_of(const Catalogue& catalogue);
+// Returns the name under which the goal of this keyspace or partition is stored.
+std::string goal_name_of(const Catalogue& catalogue, std::string_view keyspace);
+// `keyspace` need not exist, and may be "system".
+placement::Goal goal_of(const Catalogue& catalogue, std::string_view keyspace);
+// True if the node is active, and the goal allows it.
+bool may_hold(const Member& member, const placement::Goal& goal);
+uint32_t nodes_for(const Catalogue& catalogue, const placement::Goal& goal);
+// Removes the nodes that may not hold the keyspace.
+std::vector<Birth> allowed_for(const Catalogue& catalogue, std::string_view keyspace,
+                               std::vector<Birth> nodes);
+
+// Says why the active nodes cannot meet the goal with so many replicas, and names the way out.
+// Returns an empty text if they can.
+std::string obstacle_to(const Catalogue& catalogue, const placement::Goal& goal, uint32_t copies);
+// Returns the obstacles for all keyspaces that would have the goal of this name.
+std::vector<std::string> obstacles_to(const Catalogue& catalogue, std::string_view name);
+
+// An empty goal removes the goal of that name. Errors: InvalidArgument, NotFound, Limit, and
+// Conflict before `asterias upgrade finalize`.
+Result<Catalogue> with_goal(const Catalogue& catalogue, std::string_view name,
+                            const placement::Goal& goal);
+
+}  // namespace asterias::catalogue

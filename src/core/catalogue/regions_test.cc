@@ -1,0 +1,86 @@
+#include "core/catalogue/regions.h"
+
+#include <gtest/gtest.h>
+
+#include "core/catalogue/nodes.h"
+
+namespace asterias::catalogue::regions_test {
+namespace {
+
+using placement::Goal;
+using placement::Survival;
+
+// The nodes 1 to 3 are in three zones of eu, 4 and 5 in us, and 6 in asia.
+struct Regions : testing::Test {
+    Regions() {
+        c.level = kv::Level::Histories;
+        c.next = KeyspaceId(2);
+        c.next_node = NodeId(1);
+        c.system_copies = 5;
+        c.keyspaces.push_back(
+            {.id = kDefault, .name = "default", .copies = 3, .members = {{NodeId(1)}}});
+        for (const char* region : {"eu", "eu", "eu", "us", "us", "asia"}) {
+            connected.push_back({c.next_node});
+            c.nodes.push_back(
+                {.node = c.next_node, .zone = to_string(c.next_node), .region = region});
+            ++c.next_node.value;
+        }
+    }
+    void set(std::string_view name, const Goal& goal) { c = with_goal(c, name, goal).value(); }
+    std::string founders(std::string_view name, uint32_t copies = 3) const {
+        std::string regions;
+        for (const Birth& birth : choose(c, connected, copies, name))
+            regions += c.find(birth.node)->region + " ";
+        return regions;
+    }
+
+    Catalogue c;
+    std::vector<Birth> connected;
+};
+
+TEST_F(Regions, AGroupIsFoundedWhereItsGoalWantsIt) {
+    EXPECT_EQ(founders("cart"), "eu us asia ");
+    set("*", {.home = "eu"});
+    set("@topics", {.home = "us", .survives = Survival::Region});
+    set("cart", {.regions = {"asia", "us"}});
+    EXPECT_EQ(founders("other"), "eu eu eu ");
+    EXPECT_EQ(founders("@topics.3", 5), "eu eu us us asia ");
+    EXPECT_EQ(founders("cart~7", 5), "us us asia ");
+    connected.resize(3);
+    EXPECT_TRUE(allowed_for(c, "cart", connected).empty());
+}
+
+TEST_F(Regions, AnObstacleNamesWhatTheNodesLack) {
+    const auto why = [this](const Goal& goal, uint32_t copies = 3) {
+        return obstacle_to(c, goal, copies);
+    };
+    EXPECT_EQ(why({.home = "eu", .survives = Survival::Zone}), "");
+    EXPECT_EQ(why({.home = "asia", .survives = Survival::Region}, 5), "");
+    EXPECT_TRUE(why({.home = "us"}).contains("its home us has 2 active nodes"));
+    EXPECT_TRUE(why({.tags = {"ssd"}}).contains("allow 0 active nodes"));
+    EXPECT_TRUE(why({.survives = Survival::Region}, 1).contains("needs three"));
+    EXPECT_TRUE(
+        why({.survives = Survival::Region, .regions = {"eu", "us"}}).contains("too few regions"));
+    c.nodes[1].zone = c.nodes[0].zone;
+    EXPECT_TRUE(why({.home = "eu", .survives = Survival::Zone}).contains("too few zones"));
+}
+
+TEST_F(Regions, SystemHasThreeReplicasIfFiveCouldNotSurviveARegion) {
+    set("cart", {.home = "eu"});
+    EXPECT_EQ(wanted_copies(c, kSystemGroup), 5u);
+    c.nodes[3].region = "eu";
+    EXPECT_EQ(wanted_copies(c, kSystemGroup), 3u);
+}
+
+TEST_F(Regions, GoalsAndLabelsSurviveTheFormat) {
+    c.nodes[0].tags = labels_in("SSD, big;ssd").value();
+    EXPECT_EQ(c.nodes[0].tags, (std::vector<std::string>{"big", "ssd"}));
+    c.nodes[5].state = NodeState::Gateway;
+    set("cart", {"eu", Survival::Region, {"eu", "us"}, {"ssd"}});
+    EXPECT_EQ(decode_catalogue(encode(c)).value(), c);
+    c.level = kv::Level::Packs;
+    EXPECT_EQ(with_goal(c, "*", {.home = "eu"}).error().code, Errc::Conflict);
+}
+
+}  // namespace
+}  // namespace asterias::catalogue::regions_test

@@ -1,0 +1,26 @@
+// core/placement/goal.h: what an operator demands of the places of a keyspace's replicas
+// (docs/internals/adr/0118-regions.md). Threading: values.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "wire/members.h"
+
+namespace asterias::placement {
+
+// Without a stated failure, replicas spread over regions as far as they can.
+enum class Survival : uint8_t { Unstated, Zone, Region };
+
+struct Goal {
+    std::string home{};  // the region of the leader, or empty
+    Survival survives = Survival::Unstated;
+    // These two are never broken, even if replicas are missing as a result. Both are ascending.
+    std::vector<std::string> regions{};  // of all replicas, or empty for any region
+    std::vector<std::string> tags{};     // that the node of each replica has
+
+    bool operator==(const Goal&) const = default;
+    WIRE_FIELDS(home, survives, regions, tags)
+};
+
+}  // namespace asterias::placement

@@ -1,0 +1,73 @@
+// Compares the replicas of a group with its goal, and computes what commands cost.
+#include <algorithm>
+
+#include "core/placement/fit.h"
+#include "core/placement/placement.h"
+
+namespace asterias::placement {
+namespace {
+
+// A node that was removed has no region.
+std::string region_of(const View& view, NodeId node) {
+    const Node* found = view.find(node);
+    return found ? found->region : "";
+}
+
+// Returns the region or zone whose loss would take the majority, if there is one.
+std::optional<std::string> fatal_place(const View& view, const Group& group) {
+    std::map<std::string, size_t> voters;
+    for (const Voter& voter : group.voters) {
+        const Node* node = view.find(voter.node);
+        if (!node) continue;
+        const std::string& place =
+            group.goal.survives == Survival::Zone ? node->zone : node->region;
+        if (2 * ++voters[place] >= group.voters.size()) return place.empty() ? "(none)" : place;
+    }
+    return std::nullopt;
+}
+
+}  // namespace
+
+uint64_t View::round_trip_us(const std::string& one, const std::string& other) const {
+    if (one == other) return 0;
+    const auto found = round_trips_us.find(std::minmax(one, other));
+    return found == round_trips_us.end() ? 0 : found->second;
+}
+
+std::string shortfall(const View& view, const Group& group) {
+    const Goal& goal = group.goal;
+    if (!group.leader) return {};
+    for (const Voter& voter : group.voters)
+        if (const Node* node = view.find(voter.node); node && !group.allows(*node))
+            return "it has a replica on node " + to_string(voter.node) + ", which is not allowed";
+    if (goal.survives != Survival::Unstated)
+        if (const auto place = fatal_place(view, group))
+            return "it would stop if the " + std::string(word_of(goal.survives)) + " " + *place +
+                   " failed";
+    if (goal.home.empty()) return {};
+    if (region_of(view, group.leader) != goal.home)
+        return "its leader is node " + to_string(group.leader) + ", outside " + goal.home;
+    for (const Voter& voter : group.voters)
+        if (goal.survives != Survival::Region && region_of(view, voter.node) != goal.home)
+            return "it has a replica on node " + to_string(voter.node) + ", outside " + goal.home;
+    return {};
+}
+
+Distances distances_of(const View& view, const Group& group, const std::string& region) {
+    const std::string leading = region_of(view, group.leader);
+    Distances distances{.leader_us = view.round_trip_us(region, leading)};
+    std::vector<uint64_t> heard;
+    for (const Voter& voter : group.voters) {
+        if (!voter.heard) continue;
+        const std::string there = region_of(view, voter.node);
+        heard.push_back(view.round_trip_us(leading, there));
+        distances.has_replica |= there == region && !voter.witness;
+    }
+    if (heard.empty()) return distances;
+    std::ranges::sort(heard);
+    distances.majority_us = heard[std::min(group.voters.size() / 2, heard.size() - 1)];
+    distances.all_us = heard.back();
+    return distances;
+}
+
+}  // namespace asterias::placement

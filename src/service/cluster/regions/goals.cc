@@ -1,0 +1,157 @@
+#include "service/cluster/regions/goals.h"
+
+#include <algorithm>
+
+#include "core/catalogue/regions.h"
+#include "core/catalogue/units.h"
+#include "core/placement/fit.h"
+
+namespace asterias::node {
+namespace {
+
+std::string advice_for(const ClusterView& seen, const placement::Group& group,
+                       const BalanceOptions& options) {
+    const placement::View& view = seen.view;
+    if (const std::string why = obstacle_to(*seen.catalogue, group.goal, group.wanted);
+        !why.empty())
+        return "The goal cannot be met, because " + why + ".";
+    if (!options.repairs()) return "No replica moves until asterias config set balance on.";
+    if (group.changing) return "Nothing to do: asterias node list shows the progress.";
+    for (const placement::Node& node : view.nodes) {
+        const bool is_needed =
+            group.votes(node.id) || group.goal.home.empty() || node.region == group.goal.home;
+        if (!node.active || !group.allows(node) || !is_needed) continue;
+        const std::string name = "Node " + to_string(node.id);
+        if (!node.up()) return name + " is down. The goal is restored when it is back.";
+        if (group.room_on(node) <= group.bytes)
+            return name + " has no room for the replica. Make room there, or add a node.";
+    }
+    if (std::ranges::any_of(group.voters, &placement::Voter::witness) || group.pinned)
+        return "Its replicas were placed by hand. Remove any witness, and run asterias keyspace "
+               "set " +
+               group.name + " --copies auto.";
+    return "Nothing to do: the balancer moves its replicas and its leader next. After a transfer "
+           "by hand, it leaves the leaders alone for 15 minutes.";
+}
+
+std::string ring_shortfall(const catalogue::Catalogue& known, const placement::Group& group) {
+    if (const catalogue::Keyspace* keyspace = known.of(group.id))
+        for (const catalogue::RingCopy& copy : keyspace->ring.copies)
+            if (const catalogue::Member* member = known.find(copy.node);
+                member && !placement::allows(group.goal, member->region, member->tags))
+                return "it has a replica on node " + to_string(copy.node) +
+                       ", which is not allowed";
+    return {};
+}
+
+struct Verdict {
+    uint64_t groups = 0, missing = 0;
+    const placement::Group* example = nullptr;  // of those that miss the goal
+    std::string why{};
+
+    std::string what() const {
+        const std::string others = missing == 1 ? ""
+                                   : missing == 2
+                                       ? ". So does one more group"
+                                       : ". So do " + std::to_string(missing - 1) + " more groups";
+        return example->name + " misses the goal " + options_of(example->goal) + ": " + why +
+               others;
+    }
+};
+
+// Without a leader, nothing is known of a group's replicas.
+std::map<std::string, Verdict> verdicts_of(const ClusterView& seen, bool needs_leaders) {
+    std::map<std::string, Verdict> verdicts;
+    for (const placement::Group& group : seen.view.groups) {
+        if (group.goal == placement::Goal()) continue;
+        Verdict& verdict = verdicts[goal_name_of(*seen.catalogue, group.name)];
+        ++verdict.groups;
+        std::string why = ring_shortfall(*seen.catalogue, group);
+        if (why.empty()) why = shortfall(seen.view, group);
+        if (needs_leaders && !group.leader) why = "it has no leader";
+        if (why.empty() || ++verdict.missing > 1) continue;
+        verdict.example = &group;
+        verdict.why = std::move(why);
+    }
+    return verdicts;
+}
+
+std::vector<admin::Placement::Region> regions_in(const placement::View& view) {
+    std::map<std::string, admin::Placement::Region> by_name;
+    for (const placement::Node& node : view.nodes) {
+        admin::Placement::Region& region = by_name[node.region];
+        region.name = node.region;
+        region.nodes.push_back(node.id.value);
+        if (!node.up()) region.down.push_back(node.id.value);
+        for (const placement::Group& group : view.groups) {
+            region.copies += group.votes(node.id);
+            region.leads += group.leader == node.id;
+        }
+    }
+    std::vector<admin::Placement::Region> regions;
+    regions.reserve(by_name.size());
+    for (auto& [name, region] : by_name)
+        regions.push_back(std::move(region));
+    return regions;
+}
+
+}  // namespace
+
+admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& options) {
+    admin::Placement all{.regions = regions_in(seen.view)};
+    for (const auto& [ends, micros] : seen.view.round_trips_us)
+        all.round_trips.push_back({ends.first, ends.second, micros});
+    auto verdicts = verdicts_of(seen, true);
+    auto goals = seen.catalogue->goals;
+    if (verdicts.contains("system")) goals["system"] = goal_of(*seen.catalogue, "system");
+    for (const auto& [name, goal] : goals) {
+        const Verdict& verdict = verdicts[name];
+        auto& row = all.goals.emplace_back(name, goal.home, std::string(word_of(goal.survives)),
+                                           goal.regions, goal.tags, verdict.groups, std::nullopt);
+        if (verdict.groups > 0) row.met = !verdict.example;
+        if (!verdict.example) continue;
+        row.what = verdict.what();
+        row.next = advice_for(seen, *verdict.example, options);
+    }
+    return all;
+}
+
+std::vector<Finding> findings_of_goals(const ClusterView& seen, const BalanceOptions& options) {
+    std::vector<Finding> found;
+    for (const auto& [name, verdict] : verdicts_of(seen, false))
+        if (const placement::Group* group = verdict.example)
+            found.push_back({FindingCode::PlacementUnmet, group->leader, group->id, group->name,
+                             verdict.what(), advice_for(seen, *group, options)});
+    return found;
+}
+
+std::vector<admin::RegionCost> costs_of(const ClusterView& seen, std::string_view keyspace) {
+    const catalogue::Catalogue& known = *seen.catalogue;
+    const catalogue::Keyspace* own = known.find(keyspace);
+    std::vector<admin::RegionCost> costs;
+    for (const admin::Placement::Region& region : regions_in(seen.view))
+        if (!region.name.empty()) costs.push_back({region.name});
+    if (!own || own->ring.owners || costs.size() < 2) return {};
+    const dial::Mode mode = known.settings_of(own->id).mode;
+    for (const placement::Group& group : seen.view.groups) {
+        const catalogue::Keyspace* part = known.of(group.id);
+        if (!part || !part->holds() ||
+            (part != own && part->owner != own->id && catalogue::unit_of(part->name) != keyspace))
+            continue;
+        if (!group.leader) return {};
+        for (admin::RegionCost& cost : costs) {
+            const placement::Distances way = distances_of(seen.view, group, cost.region);
+            const uint64_t commit = mode == dial::Mode::Async  ? 0
+                                    : mode == dial::Mode::Sync ? way.all_us
+                                                               : way.majority_us;
+            const uint64_t read = way.leader_us + way.majority_us;
+            cost.write_micros = std::max(cost.write_micros, way.leader_us + commit);
+            cost.read_micros = std::max(cost.read_micros, read);
+            cost.bounded_read_micros =
+                std::max(cost.bounded_read_micros, way.has_replica ? 0 : read);
+        }
+    }
+    return costs;
+}
+
+}  // namespace asterias::node

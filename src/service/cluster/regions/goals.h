@@ -1,0 +1,17 @@
+// service/cluster/regions/goals.h: reports on the regions and on the goals of keyspaces, from one
+// view of the cluster. Threading: pure functions.
+#pragma once
+
+#include "service/cluster/balancer/surveyor.h"
+#include "wire/admin/placement.h"
+
+namespace asterias::node {
+
+admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& options);
+// Returns one finding for each goal that is not met.
+std::vector<Finding> findings_of_goals(const ClusterView& seen, const BalanceOptions& options);
+// Returns the costs of the slowest partition for each region. The result is empty if the cluster
+// has one region, if a partition has no leader, and for the mode ap.
+std::vector<admin::RegionCost> costs_of(const ClusterView& seen, std::string_view keyspace);
+
+}  // namespace asterias::node

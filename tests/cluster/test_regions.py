@@ -1,0 +1,177 @@
+"""Replicas, leaders and fragments follow the goals of their keyspaces over regions."""
+import http.client
+
+from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, await_why, told
+from _cluster import Cluster, fetch, kill_together, run
+from _fragments import await_census, expect_files, fragments, upload
+from _locks import surely
+from _replicas import await_equal_replicas
+from _tap import PATIENCE, poll
+from _usage import MIB
+
+
+def in_regions(start_cluster, *regions):
+    """Each node is in a zone of its own. Returns the cluster, and its nodes by their numbers."""
+    cluster = Cluster(nodes=len(regions), options=["--replace-after", "0"])
+    for node, region in zip(cluster.nodes, regions):
+        node.region = region
+        node.options = [*node.options, "--region", region.upper(), "--zone", f"z{node.index}"]
+    start_cluster(cluster)
+
+    def are_listed():
+        return all(one["region"] for one in told(cluster.nodes[0], "node", "list")["nodes"])
+
+    poll(are_listed, PATIENCE, "the regions of the nodes")
+    return cluster, {node.status()["node"]: node for node in cluster.nodes}
+
+
+def await_goals(node):
+    def are_met():
+        seen[:] = told(node, "placement", "list")["goals"]
+        is_moving = told(node, "node", "list")["moves"]
+        return all(goal.get("met", True) for goal in seen) and not is_moving
+
+    seen = []
+    poll(are_met, 2 * PATIENCE, seen, ignoring=AssertionError)
+
+
+def places(node, nodes):
+    """The region of the leader and those of the replicas, by keyspace."""
+    return {
+        group["keyspace"]: (
+            nodes[group["leader"]].region,
+            sorted(nodes[member["node"]].region for member in group["members"]),
+        )
+        for group in told(node, "replica", "list")["groups"]
+    }
+
+
+def test_all_data_survives_its_home_and_the_leaders_return(start_cluster):
+    cluster, nodes = in_regions(start_cluster, "eu", "eu", "eu", "us", "asia")
+    home, away = cluster.nodes[:3], cluster.nodes[3]
+    asterias(away, "placement", "set", "--home", "eu", "--survive", "region")
+    surely(away, "SET", "k", "v")
+    surely(away, "QUEUE.CREATE", "q")
+    surely(away, "QUEUE.PUT", "q", "message")
+    asterias(away, "topic", "create", "t")
+    asterias(away, "topic", "append", "t", "record")
+    surely(away, "FILE.CREATE", "b")
+    files = upload(away, "k", size=2 * MIB)
+    await_goals(away)
+    placed = places(away, nodes)
+    assert {"system", "default", "@queues", "@topics", "@files"} < placed.keys()
+    assert all(one == ("eu", ["asia", "eu", "us"]) for one in placed.values()), placed
+    assert "from asia: write" in asterias(away, "keyspace", "describe", "default")
+
+    kill_together(home)
+    assert surely(away, "GETSET", "k", "w") == b"v"
+    assert b"message" in repr(surely(away, "QUEUE.TAKE", "q")).encode()
+    poll(lambda: "record" in asterias(away, "topic", "read", "t"), PATIENCE, "the record",
+         ignoring=AssertionError)
+    files |= upload(away, "later", size=2 * MIB)
+    expect_files(away, files)
+    await_why(away, CHECK_FAILED, "misses the goal --home eu --survive region", "is down")
+
+    cluster.revive(*home)
+    await_goals(away)
+    assert {leader for leader, _ in places(away, nodes).values()} == {"eu"}
+    await_census(away, survives=2)
+    kill_together(cluster.nodes[3:])
+    cluster.revive(away)
+    expect_files(away, files)
+
+
+def test_confined_data_leaves_other_regions_and_is_not_repaired_there(start_cluster):
+    cluster, nodes = in_regions(start_cluster, "us", "asia", "eu", "eu", "eu")
+    first, outside = cluster.nodes[0], cluster.nodes[:2]
+    numbers = {node: number for number, node in nodes.items()}
+    surely(first, "FILE.CREATE", "b")
+    files = upload(first, "k", size=MIB)
+    assert fragments(*(node.data for node in outside))
+    asterias(first, "placement", "set", "@files", "--regions", "eu")
+    stored = asterias(first, "placement", "set", "vault", "--regions", "eu")
+    assert "no keyspace vault yet" in stored
+    cluster.keyspace("create", "vault")
+    founders = told(first, "keyspace", "describe", "vault")["keyspaces"][0]["founded_on"]
+    assert {nodes[number].region for number in founders} == {"eu"}
+    cluster.divide(2, "vault")
+    await_goals(first)
+    poll(lambda: not fragments(*(node.data for node in outside)), PATIENCE, "no fragment outside")
+    add = ("replica", "add", "--keyspace", "@files", "--node", numbers[first])
+    refused = run(*add, "--node-address", "{}:{}".format(*first.http), code=REFUSED)
+    assert "whose goal is --regions eu" in refused.stderr
+    assert "goal" in asterias(first, "keyspace", "set", "vault", "--copies", 5, code=REFUSED)
+
+    await_equal_replicas(first)
+    victim = cluster.nodes[4]
+    victim.kill()
+    asterias(first, "node", "drain", numbers[victim], "--force", "--no-wait")
+    await_why(first, CHECK_FAILED, "its goal is --regions eu, and no other such node is up")
+    files |= upload(first, "later", size=MIB)
+    expect_files(first, files)
+    for keyspace, (_, regions) in places(first, nodes).items():
+        assert not keyspace.startswith(("vault", "@files")) or set(regions) == {"eu"}, keyspace
+    assert not fragments(*(node.data for node in outside))
+
+
+def test_a_goal_that_cannot_be_met_is_refused_or_explained(start_cluster):
+    cluster, _ = in_regions(start_cluster, "eu", "eu", "us")
+    node = cluster.nodes[0]
+    for words, code, text in [
+        ("", USAGE, "give --home"),
+        ("--survive zone", USAGE, "name it with --home"),
+        ("--home eu --regions us", USAGE, "not among --regions"),
+        ("--home eu/west", USAGE, "not a valid name"),
+        ("system --home eu", USAGE, "takes no goal"),
+        ("@files.2 --home eu", USAGE, "is a part of @files"),
+        ("--home mars", REFUSED, "its home mars has 0 active nodes"),
+        ("--regions eu,us,mars", REFUSED, "no node is in the region mars"),
+        ("--tags ssd", REFUSED, "allow 0 active nodes"),
+        ("--survive region --dry-run", REFUSED, "too few regions"),
+    ]:
+        assert text in asterias(node, "placement", "set", *words.split(), code=code), words
+    assert "No keyspace has a goal" in asterias(node, "placement", "list")
+    surely(node, "SET", "k", "v")
+    asterias(node, "placement", "set", "--tags", "ssd", "--force")
+    await_why(node, CHECK_FAILED, "which is not allowed", "Start nodes with")
+    assert "would miss its goal" in asterias(node, "keyspace", "create", "cart", code=REFUSED)
+    for one in cluster.nodes:
+        one.options = [*one.options, "--tags", "big, SSD"]
+    cluster.restart(*cluster.nodes)
+    await_goals(node)
+    assert surely(node, "GET", "k") == b"v"
+    goal = b'[placement."*"]\nregions = ["US", "eu"]\n'
+    asterias(node, "apply", "-", stdin=goal)
+    assert not told(node, "apply", "-", stdin=goal)["changes"]
+    assert told(node, "apply", "--export")["placement"]["*"] == {
+        "regions": ["eu", "us"],
+        "tags": ["ssd"],
+    }
+    asterias(node, "placement", "clear")
+    assert "has no goal" in asterias(node, "placement", "clear", code=USAGE)
+
+
+def test_a_gateway_serves_clients_and_holds_nothing(cluster):
+    first = cluster.nodes[0]
+    gateway = cluster.add_node("--gateway")
+    surely(gateway, "FILE.CREATE", "b")
+    expect_files(gateway, upload(gateway, "k", size=MIB))
+    cluster.keyspace("create", "cart", "--mode", "ap")
+    assert surely(gateway, "INCR", "cart:n") == 1
+
+    def row_of(node):
+        listed = told(first, "node", "list")["nodes"]
+        (row,) = (one for one in listed if one["node"] == node.status()["node"])
+        return row["state"], row["copies"]
+
+    assert row_of(gateway) == ("gateway", 0) and not fragments(gateway.data)
+    await_why(first, 0, "")
+    poll(lambda: fetch(gateway.http, "/readyz"), PATIENCE, "a ready gateway",
+         ignoring=(OSError, http.client.HTTPException))
+
+    # The two nodes change their roles.
+    gateway.options, first.options = [], [*first.options, "--gateway"]
+    cluster.restart(gateway)
+    cluster.restart(first)
+    poll(lambda: row_of(first) == ("gateway", 0), 2 * PATIENCE, "an empty node")
+    assert row_of(gateway)[0] == "active" and surely(first, "INCR", "cart:n") == 2
