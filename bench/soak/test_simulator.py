@@ -57,6 +57,15 @@ SWEEPS = [
         ),
     ),
     pytest.param(
+        scenarios(regions=100, regions_large=1),
+        summary,
+        marks=pytest.mark.soak(
+            "regions-sim",
+            packages="",
+            shows="Up to 60 nodes in five regions lose their home, and keep a keyspace confined.",
+        ),
+    ),
+    pytest.param(
         scenarios(nodes=500),
         summary,
         marks=pytest.mark.soak(
@@ -140,6 +149,16 @@ SWEEPS = [
             packages="",
             build="sim-traffic",
             shows="Counts the traffic between 3 to 32 simulated nodes, for each write and at rest.",
+        ),
+    ),
+    pytest.param(
+        {"output": [f"{BUILD}/sim-traffic", "regions"]},
+        None,
+        marks=pytest.mark.soak(
+            "region-scale",
+            packages="",
+            build="sim-traffic",
+            shows="The busiest node's work for a write does not grow from 20 to 60 nodes.",
         ),
     ),
     pytest.param(

@@ -1,6 +1,7 @@
 // sim-traffic: what nodes send to each other, for each write and at rest, as the cluster grows.
 // With the argument `scale`: what the busiest node handles of the writes to a divided keyspace.
 // With the argument `topics`: what the busiest node handles of the records of a topic.
+// With the argument `regions`: the same as `scale`, with the nodes in five regions.
 // Prints the tables of docs/internals/long-checks.md, which also has the method.
 #include <cstdio>
 #include <numeric>
@@ -21,8 +22,9 @@ struct Traffic {
     double messages = 0, bytes = 0, connections = 0;
 };
 
-Profile profile_of(uint64_t nodes, uint64_t keyspaces) {
+Profile profile_of(uint64_t nodes, uint64_t keyspaces, bool has_regions) {
     Profile profile{.seed = 1};
+    if (has_regions) profile.world.roster = "regions";
     profile.world.nodes = {nodes, nodes};
     profile.world.keyspaces = {keyspaces, keyspaces};
     return profile;
@@ -30,8 +32,8 @@ Profile profile_of(uint64_t nodes, uint64_t keyspaces) {
 
 class Measurement {
 public:
-    Measurement(uint32_t nodes, uint64_t keyspaces, Workload workload)
-        : profile_(profile_of(nodes, keyspaces)),
+    Measurement(uint32_t nodes, uint64_t keyspaces, Workload workload, bool has_regions = false)
+        : profile_(profile_of(nodes, keyspaces, has_regions)),
           workload_(std::move(workload)),
           cluster_(profile_, RaftProcess::make, {}),
           keyspaces_(cluster_.keyspaces()),
@@ -67,6 +69,15 @@ public:
             most = {std::max(most.messages, own.messages), std::max(most.bytes, own.bytes)};
         const auto writes = static_cast<double>(seen_.asked.size());
         return {most.messages / writes, most.bytes / writes};
+    }
+
+    // The same, less each node's own traffic in a rest of the same length, which follows now.
+    Traffic busiest_beyond_rest(Duration time) {
+        const auto loaded = by_node_;
+        during(time);
+        for (auto& [node, own] : by_node_)
+            own = {loaded.at(node).messages - own.messages, loaded.at(node).bytes - own.bytes};
+        return busiest();
     }
 
     // For each second.
@@ -166,6 +177,28 @@ void print_scale() {
     }
 }
 
+// The clients offer the same load to each cluster. Returns false if the bytes grow with the nodes.
+bool print_regions() {
+    std::puts(
+        "| nodes | for each write: messages, bytes | of the busiest node | "
+        "one node at rest, each second |\n|---|---|---|---|");
+    std::vector<double> busiest;
+    for (const uint32_t nodes : {20, 60}) {
+        Measurement measurement(nodes, 1,
+                                {.kind = "counter", .keys = {8192, 8192}, .reads = {0, 0}}, true);
+        measurement.divide(32);
+        const Traffic rest = measurement.during(seconds(10));
+        const Traffic each = measurement.writing(1, milliseconds(16), seconds(10), rest);
+        const Traffic most = measurement.busiest_beyond_rest(seconds(10));
+        std::printf("| %u | %.1f, %.0f | %.2f, %.0f | %.0f, %.0f |\n", nodes, each.messages,
+                    each.bytes, most.messages, most.bytes, rest.messages / nodes,
+                    rest.bytes / nodes);
+        std::fflush(stdout);
+        busiest.push_back(most.bytes);
+    }
+    return busiest.back() <= busiest.front();
+}
+
 // Returns false if the bytes of the busiest node do not fall in proportion, within a quarter.
 bool print_topic_scale() {
     std::puts(
@@ -191,6 +224,8 @@ int main(int count, char** arguments) {
         asterias::sim::print_scale();
         return 0;
     }
+    if (count > 1 && std::string_view(arguments[1]) == "regions")
+        return asterias::sim::print_regions() ? 0 : 1;
     if (count > 1 && std::string_view(arguments[1]) == "topics")
         return asterias::sim::print_topic_scale() ? 0 : 1;
     std::puts(
