@@ -16,6 +16,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+from collections.abc import Callable
 from typing import Any
 
 from _resp import Error, Resp
@@ -288,6 +289,25 @@ class Cluster:
         for node in self.nodes:
             node.gives_errors = gives_errors
             node.open_doors(*(door for door, is_open in doors.items() if is_open))
+
+    def set_distances(self, round_trip_ms: Callable[[Node, Node], int]) -> None:
+        """Delays the link between each pair of nodes, as `asterias dev --regions` does. The first
+        call comes before the nodes start. A later call returns when the running nodes obey it."""
+        for node in self.nodes:
+            file = pathlib.Path(f"{node.data}.faults")
+            if str(file) not in node.options:
+                assert not node.alive(), f"{node} has started without distances"
+                node.options = [*node.options, "--cut-links-file", str(file)]
+            text = "".join(
+                "delay {}:{} {}ms\n".format(*other.peer, round_trip_ms(node, other))
+                for other in self.nodes
+                if other is not node
+            )
+            pathlib.Path(f"{file}.tmp").write_text(text)
+            os.replace(f"{file}.tmp", file)
+            applied = pathlib.Path(f"{file}.applied")
+            if node in self.running():
+                poll(lambda: applied.read_text() == text, PATIENCE, f"the distances of {node}")
 
     def found(self):
         """Makes the first node's directory."""

@@ -129,7 +129,9 @@ def command_of(words):
 def test_every_command_has_the_flag_and_a_call():
     assert {path for path in leaves() if "--json" not in command_of([*path])[1]} == WITHOUT_JSON
     called = {command_of(line.split())[0] for _, *lines in CALLS for line in lines}
-    assert leaves().keys() - called == WITHOUT_JSON | {("dev",)}  # test_serve.py calls dev
+    # test_serve.py and test_fault.py call these.
+    of_dev = {path for path in leaves() if path[0] in ("dev", "fault")}
+    assert leaves().keys() - called == WITHOUT_JSON | of_dev
 
 
 @pytest.mark.cluster(nodes=1)

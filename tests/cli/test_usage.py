@@ -42,7 +42,7 @@ WRONG_USAGE = [
     ("init --secure --host 0.0.0.0", "one numeric address", "--advertise"),
     ("serve --config none", "No such file"),
     ("serve --config ''", "--config", "empty"),
-    ("dev --nodes 8", "--nodes"),
+    ("dev --nodes 16", "--nodes"),
     ("dev --nodes x", "--nodes"),
     ("dev --shards 0", "--shards"),
     ("dev --log-level loud", "--log-level"),

@@ -85,6 +85,7 @@ case "$1" in
             export ASTERIAS_RESP_PORT=%(resp)s ASTERIAS_HTTP_PORT=%(http)s
             export ASTERIAS_PEER_PORT=%(peer)s
         fi ;;
+    fault) flags=(--dashboard-port %(dashboard)s) ;;
     init) ! names --secure "$@" || flags=(--http-port %(http)s --peer-port %(peer)s) ;;
     why | status | node | verify) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
     replica | keyspace | storage)

@@ -378,7 +378,7 @@ const Row kRows[] = {
     {"Between nodes", "rpc-unsent-bytes-max", Kind::Bytes, 64 * kMiB, 16 * kGiB, "", kStart, "Maximum size of unsent data on a connection between nodes; commands wait once half of this size is reached", AT(node.rpc.unsent_bytes_max)},
     {"Between nodes", "rpc-alive-interval", Kind::Time, 10, kMinute, "", kStart, "Interval at which a node sends a keep-alive message on an otherwise idle connection from another node", AT(node.rpc.alive_interval)},
     {"Between nodes", "rpc-silence-max", Kind::Time, 100, kHour, "", kStart, "Time without an answer after which a connection between nodes is closed", AT(node.rpc.silence_max)},
-    {"Between nodes", "cut-links-file", Kind::Text, 0, 0, "", kStart, "For failure tests: file with the HOST:PEER_PORT of nodes that this node must not reach; asterias dev uses it to cut links", AT(cut_links_file)},
+    {"Between nodes", "cut-links-file", Kind::Text, 0, 0, "", kStart, "For failure tests: file with the HOST:PEER_PORT of nodes that this node must not reach, and with the other faults of asterias dev. Without it, no fault can be switched on", AT(cut_links_file)},
 };
 
 // The optional ports of the doors, each with its place among them.

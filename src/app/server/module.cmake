@@ -7,4 +7,4 @@ module(COLD
             edge/dashboard client/console tool/store client app/config app/admin app/admin/all wire
             facet/rights facet/route edge/s3 core/site service/site edge/site proto/cli core/store
             facet/all edge/amqp facet/management service/execute facet/names proto/oidc
-            core/backup core/placement proto/s3)
+            core/backup core/placement proto/s3 app/faults)

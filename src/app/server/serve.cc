@@ -10,10 +10,10 @@
 #include "app/config/cluster.h"
 #include "app/config/contradictions.h"
 #include "app/config/shares.h"
+#include "app/faults/fault_file.h"
 #include "app/server/children/applier.h"
 #include "app/server/children/restorer.h"
 #include "app/server/configure.h"
-#include "app/server/cut_links.h"
 #include "app/server/founding.h"
 #include "app/server/gateways.h"
 #include "app/server/hopeless.h"
@@ -97,9 +97,8 @@ public:
         std::vector<port::Shard*> shards;
         for (size_t i = 0; i < runtime.shard_count(); ++i)
             shards.push_back(&runtime.shard(ShardId(i)));
-        if (!options.cut_links_file.empty())
-            for (port::Shard*& shard : shards)
-                shard = cutting_.emplace_back(with_cut_links(*shard, options.cut_links_file)).get();
+        if (!options.cut_links_file.empty()) faults_.emplace(options.cut_links_file, shards, log);
+        port::Shard& first = *shards.front();
         node::Options node_options = options.node;
         node_options.directory = options.data;
         node_options.keyring = &keyring_;
@@ -162,7 +161,7 @@ public:
         };
         node_ = std::make_unique<node::Node>(std::move(shards), std::move(node_options), engine,
                                              registry, log);
-        connect_sites();
+        connect_sites(first);
         node_->on_end([this](const Error& why) {
             if (why.code != Errc::Closed) return refuse(why);
             log_.warn(why.context);
@@ -208,8 +207,7 @@ public:
     bool closed() const { return closed_; }
 
 private:
-    void connect_sites() {
-        port::Shard& first = cutting_.empty() ? runtime_.shard(ShardId(0)) : *cutting_.front();
+    void connect_sites(port::Shard& first) {
         const bool is_mutual = !options_.tls_client_ca.empty();
         node_->site().set_link(
             make_site_link(first, is_mutual ? options_.tls_cert : "", options_.tls_key));
@@ -468,7 +466,7 @@ private:
     Parameters parameters_;
     NodeKeyring keyring_;
     StoreKeys stores_{runtime_.shard(ShardId(0)), options_.data};
-    std::vector<std::unique_ptr<port::Shard>> cutting_;  // only with cut-links-file
+    std::optional<faults::FaultFile> faults_;  // only with cut-links-file
     std::unique_ptr<node::Node> node_;
     std::unique_ptr<Gateways> gateways_;
     std::optional<UserKeeper> keeper_;

@@ -2,13 +2,21 @@
 
 #include "proto/cli/command.h"
 #include "tool/dev/dev.h"
+#include "tool/dev/limits.def"
 
 namespace asterias::app {
 
 void declare_dev(cli::Command& command) {
     auto& dev = command.state<DevOptions>();
     dev.program = program_invocation_name;
-    command.option("--nodes", dev.nodes, "Number of nodes").shows_default().range(1, 7);
+    command.option("--nodes", dev.nodes, "Number of nodes; by default 1, or 3 for each region")
+        .range(1, static_cast<int>(kDevNodesMax));
+    command.option("--regions", dev.regions,
+                   "Regions over which the nodes are spread, such as eu,us,asia");
+    command
+        .option("--distances", dev.distances,
+                "Round trips between regions, such as eu-us=30ms,us-asia=80ms; by default 50ms")
+        .needs("--regions");
     command.option("--data", dev.data, "Directory for the data of all nodes").shows_default();
     command.option("--shards", dev.shards, "Event loops per node").shows_default().range(1, 64);
     command.option("--resp-port", dev.resp_port, "Redis port of the first node").shows_default();

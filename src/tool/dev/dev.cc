@@ -21,8 +21,6 @@
 namespace asterias::app {
 namespace {
 
-constexpr uint16_t kDashboardPort = 8079;
-
 std::string shell_word(const std::string& text) {
     std::string word;
     for (const char c : text)
@@ -62,6 +60,16 @@ std::string print_optional_doors(const LocalCluster& cluster, const DevOptions& 
     return packages;
 }
 
+std::string distances_of(const Regions& regions) {
+    const std::vector<std::string>& names = regions.names();
+    std::string text;
+    for (size_t a = 0; a < names.size(); ++a)
+        for (size_t b = a; b < names.size(); ++b)
+            if (const uint64_t millis = regions.distance_ms(a, b); millis > 0 || a != b)
+                text += fmt::format("{}-{} {} ms, ", names[a], names[b], millis);
+    return text.empty() ? "none" : text + "as round trips";
+}
+
 void print_card(const LocalCluster& cluster, const DevOptions& options,
                 const std::string& dashboard, double seconds_taken) {
     size_t first = 0, last = cluster.size() - 1;  // nodes may have been removed
@@ -77,9 +85,11 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     for (size_t i = 0; i < cluster.size(); ++i)
         if (cluster.running(i))
             std::printf(
-                "  node %s    redis %s   http %s   pid %d%s\n",
+                "  node %-4s redis %s   http %s   pid %d%s%s\n",
                 std::to_string(cluster.number(i)).c_str(), cluster.resp(i).describe().c_str(),
                 cluster.http(i).describe().c_str(), cluster.pid(i),
+                options.regions.empty() ? ""
+                                        : ("   region " + cluster.regions().region_of(i)).c_str(),
                 cluster.number(i) == i + 1 ? "" : ("   in " + cluster.directory(i)).c_str());
     std::printf("\n  Redis      redis-cli -p %u set hello world\n", cluster.resp(first).port);
     if (nodes > 1)
@@ -89,6 +99,7 @@ void print_card(const LocalCluster& cluster, const DevOptions& options,
     print_entry("Metrics", "curl http://" + http + "/metrics");
     print_entry("Status", program + " status --node " + http);
     print_entry("Live", program + " top --node " + http);
+    if (!options.regions.empty()) print_entry("Distances", distances_of(cluster.regions()));
     print_entry("Clients", "sudo apt install redis-tools curl" + packages);
     print_entry("Data", options.data);
     print_entry("Promise", std::string("linearizable; an acknowledged write is on disk on ") +
@@ -106,6 +117,7 @@ void print_summary_json(const LocalCluster& cluster, const DevOptions& options,
         if (!cluster.running(i)) continue;
         json::Object node;
         node.add("node", cluster.number(i)).add("directory", cluster.directory(i));
+        if (!options.regions.empty()) node.add("region", cluster.regions().region_of(i));
         node.add("redis", cluster.resp(i).describe()).add("http", cluster.http(i).describe());
         for (const OptionalDoor& door : kOptionalDoors)
             node.add(door.name, cluster.door(door.name, i).transform(&port::Address::describe));
@@ -129,7 +141,7 @@ Result<uint16_t> dashboard_port(uint16_t wanted) {
 }
 
 // --all-ports passes over usual ports that a process has, or that an option gives to another door.
-std::map<std::string, uint16_t> optional_ports(const DevOptions& options) {
+std::map<std::string, uint16_t> optional_ports(const DevOptions& options, uint32_t nodes) {
     auto ports = options.ports;
     std::erase_if(ports, [](const auto& each) { return each.second == 0; });
     for (const OptionalDoor& door : kOptionalDoors) {
@@ -141,8 +153,8 @@ std::map<std::string, uint16_t> optional_ports(const DevOptions& options) {
                                               {"", options.peer_port}};
         for (const auto& [other, first] : ports)
             ranges.push_back({other, first});
-        bool is_free = config::port_trouble(ranges, options.nodes).empty();
-        for (uint16_t port = door.usual_port; port < door.usual_port + options.nodes; ++port)
+        bool is_free = config::port_trouble(ranges, nodes).empty();
+        for (uint16_t port = door.usual_port; port < door.usual_port + nodes; ++port)
             is_free &= port != options.dashboard_port && !port_trouble(port) &&
                        !(name == "dns" && port_trouble(port, true));
         if (is_free && (name != "sql-read" || ports.contains("sql"))) ports[name] = door.usual_port;
@@ -199,11 +211,19 @@ Result<int> supervise(LocalCluster& cluster, const DevOptions& options, double s
 }  // namespace
 
 int run_dev(const DevOptions& options) {
-    LocalCluster cluster(
-        {options.data, options.nodes, options.shards, options.resp_port, options.http_port,
-         options.peer_port, options.keyspaces, options.log_level, options.cache, SIGTERM,
-         /*cuttable=*/true, optional_ports(options), options.jobs, options.jobs_paths});
     const Caller caller{"dev", "", options.json};
+    const auto regions = Regions::parse(options.regions, options.distances);
+    if (!regions) return caller.fail(kUsage, regions.error().context);
+    const auto region_count = static_cast<uint32_t>(regions->names().size());
+    const uint32_t nodes = options.nodes.value_or(std::max(3 * region_count, 1U));
+    if (nodes < region_count)
+        return caller.fail(kUsage, "each region needs a node. Raise --nodes to at least " +
+                                       std::to_string(region_count));
+    LocalCluster cluster({options.data, nodes, options.shards, options.resp_port, options.http_port,
+                          options.peer_port, options.keyspaces, options.log_level, options.cache,
+                          SIGTERM,
+                          /*has_faults=*/true, optional_ports(options, nodes), options.jobs,
+                          options.jobs_paths, *regions});
     if (const auto free = dashboard_port(options.dashboard_port); !free)
         return caller.fail(kFailed, free.error().context);
     const auto begun = std::chrono::steady_clock::now();

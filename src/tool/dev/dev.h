@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,10 +31,13 @@ inline constexpr auto kOptionalDoors = [] {
     return doors;
 }();
 
+inline constexpr uint16_t kDashboardPort = 8079;
+
 struct DevOptions {
     std::string program = "asterias";  // as invoked, so that printed commands can be pasted
     std::string data = "asterias-data";
-    uint32_t nodes = 1;
+    std::optional<uint32_t> nodes;   // by default one, or three for each region
+    std::string regions, distances;  // as given
     uint32_t shards = 1;
     uint16_t resp_port = 6379;  // the first node's port; further nodes count up
     uint16_t http_port = 8080;

@@ -2,145 +2,20 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 #include <numeric>
+#include <set>
 #include <vector>
 
 #include "client/console/manual.h"
 #include "edge/dashboard/files.h"
 #include "edge/http/route.h"
 #include "edge/shared/http_client.h"
+#include "port/co_try.h"
 #include "port/net.h"
 #include "port/shard.h"
 #include "wire/json/writer.h"
 
 namespace asterias::app {
-
-Faults::Faults(LocalCluster& cluster) : cluster_(cluster) {
-    for (size_t i = 0; i < cluster.size(); ++i)
-        nodes_.push_back({cluster.number(i), Wish::Run});
-}
-
-void Faults::lift() {
-    cuts_.clear();
-    for (size_t i = 0; i < nodes_.size(); ++i) {
-        cluster_.carry_on(i);
-        std::remove(cluster_.cut_links_file(i).c_str());
-    }
-}
-
-Result<size_t> Faults::index_of(const std::string& name, const std::string& text) const {
-    std::string known;
-    for (size_t i = 0; i < nodes_.size(); ++i) {
-        if (std::to_string(number(i)) == text) return i;
-        known += std::to_string(number(i)) + ", ";
-    }
-    return fail(Errc::InvalidArgument, name + " must be one of " + known + "not '" + text + "'");
-}
-
-Result<Faults::Order> Faults::parse(std::map<std::string, std::string> query) const {
-    const std::map<std::string, Op> ops = {
-        {"kill", Op::Kill},       {"stop", Op::Stop},     {"freeze", Op::Freeze}, {"cut", Op::Cut},
-        {"restart", Op::Restart}, {"resume", Op::Resume}, {"heal", Op::Heal}};
-    const auto op = ops.find(query["op"]);
-    if (op == ops.end())
-        return fail(
-            Errc::InvalidArgument,
-            "op must be kill, stop, restart, freeze, resume, cut, heal, check or finish, not '" +
-                query["op"] + "'");
-    Order order{op->second, TRY(index_of("node", query["node"]))};
-    if (order.op != Op::Cut && order.op != Op::Heal) return order;
-    order.other = TRY(index_of("other", query["other"]));
-    if (order.other == order.node)
-        return fail(Errc::InvalidArgument, "node and other must be different nodes");
-    return order;
-}
-
-Result<std::string> Faults::apply(const Order& order) {
-    if (order.op == Op::Cut || order.op == Op::Heal) return change_link(order);
-    const size_t i = order.node;
-    const std::string name = "node " + std::to_string(number(i));
-    Wish& wish = nodes_[i].wish;
-    if (!cluster_.running(i)) {
-        if (cluster_.started_elsewhere(i))
-            return fail(
-                Errc::Conflict,
-                name + " was started outside asterias dev. Stop it there, and restart it here");
-        if (order.op != Op::Restart)
-            return fail(Errc::Conflict, name + " is not running. Restart it first");
-        TRY(cluster_.spawn(i));
-        wish = Wish::Run;
-        return "You restarted " + name;
-    }
-    if (order.op == Op::Kill) {
-        cluster_.kill_hard(i);
-        wish = Wish::End;
-        return "You killed " + name + " (SIGKILL)";
-    }
-    if (order.op == Op::Stop || order.op == Op::Restart) {
-        if (process(i) != "stopping") cluster_.terminate(i);
-        wish = order.op == Op::Stop ? Wish::End : Wish::Restart;
-        return (order.op == Op::Stop ? "You stopped " : "You restarted ") + name + " (SIGTERM)";
-    }
-    if (process(i) == "stopping") return fail(Errc::Conflict, name + " is stopping");
-    if (order.op == Op::Freeze) {
-        cluster_.pause(i);
-        wish = Wish::Freeze;
-        return "You froze " + name + " (SIGSTOP)";
-    }
-    cluster_.carry_on(i);
-    wish = Wish::Run;
-    return "You resumed " + name;
-}
-
-Result<std::string> Faults::change_link(const Order& order) {
-    const Link link{std::min(order.node, order.other), std::max(order.node, order.other)};
-    if (order.op == Op::Cut)
-        cuts_.insert(link);
-    else
-        cuts_.erase(link);
-    for (const size_t end : link)
-        TRY(write_cuts(end));
-    return std::string(order.op == Op::Cut ? "You cut" : "You healed") +
-           " the link between nodes " + std::to_string(number(link[0])) + " and " +
-           std::to_string(number(link[1]));
-}
-
-// The file is replaced in one step: a node that read it half written would heal its links.
-Result<void> Faults::write_cuts(size_t node) const {
-    const std::string file = cluster_.cut_links_file(node), draft = file + ".tmp";
-    std::ofstream out(draft);
-    for (const auto& [a, b] : cuts_)
-        if (a == node || b == node) out << cluster_.peer(a == node ? b : a).describe() << '\n';
-    out.close();
-    if (!out || std::rename(draft.c_str(), file.c_str()) != 0)
-        return fail(Errc::Io, "cannot write " + file);
-    return {};
-}
-
-std::vector<std::string> Faults::reap() {
-    std::vector<std::string> unexpected;
-    for (size_t i = 0; i < nodes_.size(); ++i) {
-        const bool told = process(i) == "stopping";
-        std::string ended = cluster_.ended_child(i);
-        if (ended.empty()) continue;
-        if (!told) unexpected.push_back(std::move(ended));
-        if (nodes_[i].wish != Wish::Restart) continue;
-        if (const auto started = apply({Op::Restart, i}); !started)
-            unexpected.push_back(started.error().context);
-    }
-    return unexpected;
-}
-
-std::string_view Faults::process(size_t node) const {
-    if (!cluster_.running(node)) return "ended";
-    if (nodes_[node].wish == Wish::Run) return "running";
-    return nodes_[node].wish == Wish::Freeze ? "frozen" : "stopping";
-}
-
-bool Faults::all_died() const {
-    return cluster_.running_count() == 0 && std::ranges::count(nodes_, Wish::End, &Node::wish) == 0;
-}
 
 // `asterias dev` passes a request of its dashboard on to one of its nodes.
 struct Forwarded {
@@ -217,7 +92,8 @@ DevDashboard::DevDashboard(port::Shard& shard, LocalCluster& cluster, edge_http:
       due_(shard),
       sampler_(shard, *this, door.events()) {
     dashboard::serve_files(door, installed_manual());
-    door.add({"/v1/dev", "POST", Rule::Operator, [this](Request& r) { return obey(r.query); }});
+    door.add({"/v1/dev", "GET, POST", Rule::Operator,
+              [this](Request& r) { return r.changes() ? obey(r.query) : show(); }});
     const auto pass_on = [this](Request& r) {
         return forward_to(shard_, best_nodes(),
                           {r.changes() ? "POST" : "GET", std::string(r.target), r.body, kOrderTime,
@@ -238,12 +114,9 @@ port::Task<bool> DevDashboard::run() {
         const auto timer = shard_.timers().after(kTick, [this] { due_.notify(); });
         co_await due_.wait();
         shard_.timers().cancel(timer);
-        for (const std::string& ended : faults_.reap()) {
-            std::fprintf(stderr, "asterias dev: %s\n", ended.c_str());
-            sampler_.note({"critical", ended.substr(0, ended.find('\n'))});
-        }
+        reap();
         record_availability();
-        if (door_.events().viewers() > 0) door_.events().publish("dev", state_json());
+        if (door_.events().viewers() > 0) door_.events().publish("dev", state_json().text());
     }
     const bool told = std::exchange(stopping_, true);
     faults_.lift();
@@ -254,6 +127,13 @@ port::Task<bool> DevDashboard::run() {
     co_await sampler_.close();
     co_await door_.close();
     co_return told;
+}
+
+void DevDashboard::reap() {
+    for (const std::string& ended : faults_.reap()) {
+        std::fprintf(stderr, "asterias dev: %s\n", ended.c_str());
+        sampler_.note({"critical", ended.substr(0, ended.find('\n'))});
+    }
 }
 
 void DevDashboard::stop() {
@@ -325,7 +205,12 @@ bool DevDashboard::start_checker() {
     return true;
 }
 
+port::Task<edge_http::Response> DevDashboard::show() const {
+    co_return edge_http::json_response(state_json().text());
+}
+
 port::Task<edge_http::Response> DevDashboard::obey(std::map<std::string, std::string> query) {
+    json::Object outcome;
     if (query["op"] == "check") {
         start_checker();
     } else if (query["op"] == "finish") {
@@ -337,20 +222,63 @@ port::Task<edge_http::Response> DevDashboard::obey(std::map<std::string, std::st
     } else {
         const auto order = faults_.parse(query);
         if (!order) co_return edge_http::problem(400, order.error().context);
-        if (order->harms() && cluster_.running(order->node) && start_checker())
-            warm_ = shard_.clock().now() + kWarmUp;
-        if (shard_.clock().now() < warm_)
-            co_await port::sleep(shard_, warm_ - shard_.clock().now());
-        if (stopping_) co_return edge_http::problem(503, "asterias dev is stopping");
-        const auto done = faults_.apply(*order);
-        if (!done)
-            co_return edge_http::problem(done.error().code == Errc::Conflict ? 409 : 503,
+        const auto done = co_await inject(*order, query["checker"] != "no");
+        if (!done) {
+            const Errc code = done.error().code;
+            co_return edge_http::problem(code == Errc::Conflict  ? 409
+                                         : code == Errc::Timeout ? 504
+                                                                 : 503,
                                          done.error().context);
-        if (checker_) checker_->mark();
-        sampler_.note({"action", *done});
+        }
+        outcome.add("done", *done);
     }
-    door_.events().publish("dev", state_json());
-    co_return edge_http::json_response(state_json());
+    door_.events().publish("dev", state_json().text());
+    co_return edge_http::json_response(outcome.merge(state_json()).text());
+}
+
+port::Task<Result<std::string>> DevDashboard::inject(Faults::Order order, bool is_checked) {
+    if (is_checked && order.harms() && cluster_.running(*order.nodes.begin()) && start_checker())
+        warm_ = shard_.clock().now() + kWarmUp;
+    if (shard_.clock().now() < warm_) co_await port::sleep(shard_, warm_ - shard_.clock().now());
+    if (stopping_) co_return fail(Errc::Closed, "asterias dev is stopping");
+    const std::string done = CO_TRY(faults_.apply(order));
+    if (checker_) checker_->mark();
+    sampler_.note({"action", done});
+    CO_TRY(co_await wait_until_in_force(std::move(order)));
+    co_return done;
+}
+
+// After a heal of nodes, these nodes also answer. If no fault is left, all nodes are ready.
+port::Task<Result<>> DevDashboard::wait_until_in_force(Faults::Order order) {
+    constexpr Duration kPause = milliseconds(10);
+    const Instant deadline = shard_.clock().now() + kOrderTime;
+    const bool is_whole = faults_.to_json().empty();
+    const Forwarded probe{"GET", is_whole ? "/readyz" : "/livez", {}, kWhyTime};
+    std::vector<size_t> unproven;
+    if (order.op == Faults::Op::Heal && order.others.empty())
+        for (size_t i = 0; i < cluster_.size(); ++i)
+            if (is_whole || order.nodes.contains(i)) unproven.push_back(i);
+    while (!stopping_) {
+        reap();
+        std::optional<size_t> late = faults_.lagging_node();
+        while (!late && !unproven.empty()) {
+            const size_t node = unproven.back();
+            const std::vector<port::Address> door{cluster_.http(node)};
+            const auto answer = co_await forward_to(shard_, door, probe);
+            if (answer.code < 500 || faults_.process(node) != "running")
+                unproven.pop_back();
+            else
+                late = node;
+        }
+        if (!late) co_return Result<>();
+        if (shard_.clock().now() > deadline)
+            co_return fail(Errc::Timeout,
+                           "node " + std::to_string(faults_.number(*late)) +
+                               " has not carried out the change yet. Read its log: " +
+                               cluster_.directory(*late) + "/log");
+        co_await port::sleep(shard_, kPause);
+    }
+    co_return fail(Errc::Closed, "asterias dev is stopping");
 }
 
 void DevDashboard::record_availability() {
@@ -365,11 +293,12 @@ void DevDashboard::record_availability() {
     }
 }
 
-std::string DevDashboard::state_json() const {
+json::Object DevDashboard::state_json() const {
     json::Array nodes;
     for (size_t i = 0; i < cluster_.size(); ++i)
         nodes.add(json::Object()
                       .add("node", faults_.number(i))
+                      .add("region", cluster_.regions().region_of(i))
                       .add("process", faults_.process(i))
                       .add("availability", availability_[i].marks));
     const auto link = [this](const Faults::Link& ends) {
@@ -378,9 +307,9 @@ std::string DevDashboard::state_json() const {
     return json::Object()
         .add("nodes", nodes)
         .add("cuts", json::Array::of(faults_.cuts(), link))
+        .add("faults", faults_.to_json())
         .add("checker", checker_json(figures()))
-        .add("trial", trial_ ? trial_->to_json() : json::Object().add("state", "idle"))
-        .text();
+        .add("trial", trial_ ? trial_->to_json() : json::Object().add("state", "idle"));
 }
 
 }  // namespace asterias::app

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <cerrno>
 #include <chrono>
+#include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <fcntl.h>
@@ -12,6 +13,7 @@
 #include <iterator>
 #include <netinet/in.h>
 #include <signal.h>
+#include <sstream>
 #include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -101,6 +103,12 @@ uintmax_t size_of(const std::string& file) {
     std::error_code ec;
     const uintmax_t size = std::filesystem::file_size(file, ec);
     return ec ? 0 : size;
+}
+
+std::string content_of(const std::string& file) {
+    std::ostringstream text;
+    text << std::ifstream(file).rdbuf();
+    return text.str();
 }
 
 // The last lines of `file` behind byte `from`, empty ones left out, each on a line of its own.
@@ -252,11 +260,12 @@ Result<void> LocalCluster::check_same() const {
     const auto identity = identity_in(directory(0));
     if (!identity) return {};  // nothing yet; or the node says what is wrong with it
     const auto& born = identity->founding;
-    if (born.expected != options_.nodes)
+    std::string created = content_of(options_.data + "/shape");
+    if (created.empty()) created = "--nodes " + std::to_string(born.expected);
+    if (created != shape())
         return fail(Errc::Conflict,
-                    options_.data + " holds a cluster that was created with --nodes " +
-                        std::to_string(born.expected) +
-                        ". Start it with that number, or choose another directory with --data.");
+                    options_.data + " holds a cluster that was created with " + created +
+                        ". Start it in the same way, or choose another directory with --data.");
     for (const auto& k : options_.keyspaces)
         if (std::find(born.keyspaces.begin(), born.keyspaces.end(), k) == born.keyspaces.end())
             return fail(Errc::Conflict,
@@ -273,28 +282,47 @@ Result<void> LocalCluster::start_nodes(Duration timeout) {
     for (size_t i = 0; i < pids_.size(); ++i) {
         if (was_removed(*this, i)) continue;
         std::filesystem::create_directories(directory(i), ec);
-        std::filesystem::remove(cut_links_file(i), ec);
+        if (options_.has_faults) TRY(write_faults(i, ""));
         if (i == 0 && !std::filesystem::exists(directory(0) + "/identity"))
             if (auto founded = found(); !founded) return founded;
+        // Further nodes join one at a time, so that their numbers follow their ports.
+        if (i >= founders() && !identity_in(directory(i)) && !wait_ready(timeout, i))
+            return std::unexpected(failed_start());
         if (auto spawned = spawn(i); !spawned) return spawned;
     }
     if (wait_ready(timeout)) return {};
+    return std::unexpected(failed_start());
+}
+
+Error LocalCluster::failed_start() {
     const std::vector<pid_t> before = pids_;
     const std::string ended = ended_child();
     for (size_t i = 0; i < pids_.size(); ++i)
         if (before[i] > 0 && pids_[i] == 0)
-            return fail(last_exit_ == kUsage     ? Errc::InvalidArgument
-                        : last_exit_ == kRefused ? Errc::Conflict
-                                                 : Errc::Closed,
-                        ended + last_words(log_path(i), log_begins_[i]));
-    return fail(Errc::Timeout, "the nodes did not elect a leader in time. Read their logs: " +
-                                   options_.data + "/node-*/log");
+            return {last_exit_ == kUsage     ? Errc::InvalidArgument
+                    : last_exit_ == kRefused ? Errc::Conflict
+                                             : Errc::Closed,
+                    ended + last_words(log_path(i), log_begins_[i])};
+    return {Errc::Timeout, "the nodes did not elect a leader in time. Read their logs: " +
+                               options_.data + "/node-*/log"};
+}
+
+uint32_t LocalCluster::founders() const {
+    constexpr uint32_t kFoundersMax = 7;  // as for `asterias init`
+    return std::min(options_.nodes, kFoundersMax);
+}
+
+std::string LocalCluster::shape() const {
+    const std::string regions = join_text(options_.regions.names(), ",");
+    return "--nodes " + std::to_string(options_.nodes) +
+           (regions.empty() ? "" : " --regions " + regions);
 }
 
 Result<void> LocalCluster::found() {
+    std::ofstream(options_.data + "/shape") << shape();
     std::vector<std::string> init = {own_executable(), "init",
                                      "--data",         directory(0),
-                                     "--nodes",        std::to_string(options_.nodes),
+                                     "--nodes",        std::to_string(founders()),
                                      "--shards",       std::to_string(options_.shards)};
     for (const auto& k : options_.keyspaces) {
         init.push_back("--keyspace");
@@ -329,12 +357,38 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
     if (!cache.empty()) all.insert(all.end(), {"--cache", cache});
     if (options_.jobs) all.emplace_back("--jobs");
     if (!options_.jobs_paths.empty()) all.insert(all.end(), {"--jobs-paths", options_.jobs_paths});
-    if (options_.cuttable) all.insert(all.end(), {"--cut-links-file", cut_links_file(node)});
+    if (options_.has_faults) all.insert(all.end(), {"--cut-links-file", faults_file(node)});
+    if (!regions().names().empty())
+        all.insert(all.end(),
+                   {"--region", regions().region_of(node), "--zone", regions().zone_of(node)});
     if (node > 0) {
         all.push_back("--join");
         all.push_back(peer(0).describe());
     }
     return all;
+}
+
+// The file is replaced in one step, because a node that read it half written would lose faults.
+Result<void> LocalCluster::write_faults(size_t node, const std::string& lines) const {
+    const std::string file = faults_file(node), draft = file + ".tmp";
+    std::ofstream out(draft);
+    for (size_t other = 0; other < size(); ++other)
+        if (other != node && regions().distance_ms(node, other) > 0)
+            out << delay_line(node, other, 0);
+    out << lines << "# Written by asterias dev.\n";
+    out.close();
+    if (!out || std::rename(draft.c_str(), file.c_str()) != 0)
+        return fail(Errc::Io, "cannot write " + file);
+    return {};
+}
+
+std::string LocalCluster::delay_line(size_t node, size_t other, uint64_t added_ms) const {
+    return "delay " + peer(other).describe() + " " +
+           std::to_string(regions().distance_ms(node, other) + added_ms) + "ms\n";
+}
+
+bool LocalCluster::obeys_faults(size_t node) const {
+    return content_of(faults_file(node) + ".applied") == content_of(faults_file(node));
 }
 
 std::string LocalCluster::command_line(size_t node) const {
@@ -347,6 +401,7 @@ size_t LocalCluster::running_count() const {
 
 Result<void> LocalCluster::spawn(size_t node) {
     log_begins_[node] = size_of(log_path(node));
+    std::remove((faults_file(node) + ".applied").c_str());
     pids_[node] = run_program(arguments(node), log_path(node), options_.death_signal);
     if (pids_[node] < 0) return fail(Errc::Limit, "cannot start a process");
     return {};
@@ -360,7 +415,10 @@ void LocalCluster::kill_hard(size_t node) {
 }
 
 void LocalCluster::pause(size_t node) {
-    if (pids_[node] > 0) ::kill(pids_[node], SIGSTOP);
+    if (pids_[node] <= 0) return;
+    ::kill(pids_[node], SIGSTOP);
+    siginfo_t info{};
+    ::waitid(P_PID, static_cast<id_t>(pids_[node]), &info, WSTOPPED | WEXITED | WNOWAIT);
 }
 
 void LocalCluster::carry_on(size_t node) {
@@ -410,9 +468,9 @@ std::string LocalCluster::ended_child(size_t node) {
            (code == kUsage || code == kRefused ? "" : "\n  start it again:  " + command_line(node));
 }
 
-bool LocalCluster::wait_ready(Duration timeout) {
+bool LocalCluster::wait_ready(Duration timeout, size_t first_nodes) {
     const auto deadline = SteadyClock::now() + timeout;
-    for (size_t i = 0; i < pids_.size();) {
+    for (size_t i = 0; i < first_nodes;) {
         if (SteadyClock::now() > deadline) return false;
         if (is_ready(http(i)).value_or(!running(i) && was_removed(*this, i))) {
             ++i;

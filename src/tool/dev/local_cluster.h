@@ -14,6 +14,7 @@
 #include "base/time.h"
 #include "port/net.h"
 #include "runtime/epoll/system.h"
+#include "tool/dev/regions.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -33,10 +34,11 @@ struct LocalClusterOptions {
     // What the nodes get when this process dies. Whoever stops nodes (SIGSTOP) wants SIGKILL: any
     // other signal waits for a SIGCONT that nobody sends any more.
     int death_signal = SIGTERM;
-    bool cuttable = false;                    // the nodes obey cut_links_file()
+    bool has_faults = false;                  // the nodes obey faults_file()
     std::map<std::string, uint16_t> ports{};  // the first port of each further door, by its name
     bool jobs = false;                        // the nodes run programs
     std::string jobs_paths{};                 // as `serve` takes it
+    Regions regions{};                        // their distances need `has_faults`
 };
 
 class LocalCluster {
@@ -54,10 +56,10 @@ public:
     Result<void> spawn(size_t node);
     void kill_hard(size_t node);  // kill -9, and waits for its end
     void terminate(size_t node);  // SIGTERM, without waiting
-    void pause(size_t node);      // SIGSTOP: it is silent, and its connections stay
+    void pause(size_t node);      // SIGSTOP, and waits for it: its connections stay
     void carry_on(size_t node);   // SIGCONT
     void stop();
-    bool wait_ready(Duration timeout);
+    bool wait_ready(Duration timeout) { return wait_ready(timeout, size()); }
     // A child that ended by itself since the last call, described; empty: none.
     std::string ended_child();
     std::string ended_child(size_t node);
@@ -74,7 +76,14 @@ public:
     // Nothing if the nodes do not have this further door.
     std::optional<port::Address> door(const std::string& name, size_t node) const;
     std::string directory(size_t node) const;
-    std::string cut_links_file(size_t node) const { return directory(node) + ".cut"; }
+    const Regions& regions() const { return options_.regions; }
+    std::string faults_file(size_t node) const { return directory(node) + ".faults"; }
+    // Replaces that file with the distances and these lines, which override them. Errors: Io.
+    Result<void> write_faults(size_t node, const std::string& lines) const;
+    // The line that adds this time to the distance between two nodes.
+    std::string delay_line(size_t node, size_t other, uint64_t added_ms) const;
+    // Whether the node has confirmed the file since its latest start.
+    bool obeys_faults(size_t node) const;
     // The number that the cluster knows it by, once it has one. That of its directory, unless the
     // cluster was born before numbers followed addresses.
     uint64_t number(size_t node) const;
@@ -93,6 +102,11 @@ private:
     Result<void> check_ports() const;
     Result<void> check_same() const;
     Result<void> start_nodes(Duration timeout);
+    bool wait_ready(Duration timeout, size_t first_nodes);
+    Error failed_start();
+    uint32_t founders() const;
+    // The options that the cluster must be started with again, if the founders do not show them.
+    std::string shape() const;
     Result<void> found();
     std::string log_path(size_t node) const { return directory(node) + "/log"; }
     std::vector<std::string> arguments(size_t node) const;

@@ -3,10 +3,12 @@ import { orderDev } from "./api.js";
 import { h } from "./dom.js";
 import { count, millis, plural } from "./format.js";
 import { isCut, pairsOf } from "./nodes.js";
-import { actions, button, card, facts, notice } from "./parts.js";
+import { actions, button, card, dialog, facts, field, input, notice, select } from "./parts.js";
 import { live } from "./stream.js";
 
 const SLOTS = 80;
+// A larger cluster has too many links for a button each.
+const LINKED_NODES_MAX = 7;
 
 // One mark for each quarter of a second: "+" if a write was acknowledged, else "-".
 function strip(marks) {
@@ -59,6 +61,56 @@ export function linkButton([a, b]) {
   );
 }
 
+const FAULTS = [
+  ["cut", "Cut links"],
+  ["delay", "Delay links"],
+  ["throttle", "Throttle links"],
+  ["freeze", "Freeze"],
+  ["kill", "Kill"],
+  ["clock", "Shift the clock"],
+  ["slow-disk", "Slow the disk"],
+  ["fill-disk", "Fill the disk"],
+];
+
+const regionsOf = (nodes) => [...new Set(nodes.map(({ region }) => region).filter(Boolean))];
+
+function addFault() {
+  const { nodes } = live.dev;
+  const subjects = [
+    ...nodes.map(({ node }) => [node, `Node ${node}`]),
+    ...regionsOf(nodes).map((region) => [region, `Region ${region}`]),
+  ];
+  dialog({
+    title: "Add a fault",
+    verb: "Inject",
+    danger: true,
+    body: [
+      field("Fault", select("op", FAULTS, "delay")),
+      field("Nodes", select("node", [...subjects, ["all", "All nodes"]])),
+      field("Links to", select("other", [["", "All other nodes"], ...subjects]), "Only for links."),
+      field(
+        "Amount",
+        input("value"),
+        "Such as 100ms for a delay or a slow disk, 1MiB for a throttle, or -90s for a clock.",
+      ),
+    ],
+    submit: async ({ other, ...order }) =>
+      (await orderDev(other ? { ...order, other } : order)).done,
+  });
+}
+
+// The same fault of several nodes or links takes one line.
+function inForce(faults) {
+  const places = new Map();
+  for (const { fault, value, node, other } of faults) {
+    const name = `${fault}${value ? ` ${value}` : ""}: ${other ? "link" : "node"}`;
+    places.set(name, [...(places.get(name) ?? []), other ? `${node}–${other}` : node]);
+  }
+  return [...places].map(([name, all]) =>
+    h("div", `${name}${all.length > 1 ? "s" : ""} ${all.join(", ")}`),
+  );
+}
+
 function verdict({ state, verified, lost, wrong, current }) {
   if (state === "idle") {
     return notice(
@@ -91,7 +143,7 @@ function verdict({ state, verified, lost, wrong, current }) {
 }
 
 export function faultsCard() {
-  const { nodes, checker } = live.dev;
+  const { nodes, checker, faults } = live.dev;
   const leader = live.sample.keyspaces.find((k) => k.name === "default")?.leader;
   const killable = nodes.some(({ node, process }) => node === leader && process !== "ended");
   const running = checker.state === "running";
@@ -111,7 +163,21 @@ export function faultsCard() {
     h(
       "ul.faults",
       nodes.map(nodeRow),
-      nodes.length > 1 && h("li.links", h("b", "Links"), actions(pairsOf(nodes).map(linkButton))),
+      nodes.length > 1 &&
+        nodes.length <= LINKED_NODES_MAX &&
+        h("li.links", h("b", "Links"), actions(pairsOf(nodes).map(linkButton))),
+      h(
+        "li.links",
+        h("b", "Faults"),
+        actions(
+          button("Add a fault", addFault, { kind: "small" }),
+          button("Heal all", () => orderDev({ op: "heal" }), {
+            kind: "small",
+            off: faults.length === 0,
+          }),
+        ),
+      ),
+      faults.length > 0 && h("li.links", h("b", "Active"), h("div", inForce(faults))),
     ),
     h("small", "The bars show whether writes through each node succeeded in the last 20 seconds."),
     facts({

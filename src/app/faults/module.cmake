@@ -1,0 +1,1 @@
+module(WARM DEPS base wire port TEST_DEPS runtime/sim)
