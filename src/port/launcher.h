@@ -30,6 +30,9 @@ struct Launch {
     Instant deadline{};
     uint64_t disk_bytes = 0;  // of the directory
     bool erases = false;      // no command runs, and the directories `directory`.* are deleted
+    // Processor time of all its processes, in thousandths of a core, or 0 for no limit. If the
+    // machine cannot keep this limit, the program does not run.
+    uint64_t millicpus = 0;
 };
 
 struct Ending {
@@ -63,7 +66,8 @@ public:
 class Launcher {
 public:
     virtual ~Launcher() = default;
-    // The handler outlives the Child. Errors: Limit (no process or descriptor is left).
+    // The handler outlives the Child. Errors: Limit (no process or descriptor is left),
+    // Unsupported (the machine cannot limit processor time).
     virtual Result<std::unique_ptr<Child>> launch(Launch launch, ChildHandler& handler) = 0;
 };
 

@@ -340,6 +340,7 @@ const Row kRows[] = {
     {"Jobs", "jobs-paths", Kind::Text, 0, 0, "", kStart, "Folders of this machine that a job may ask to read with --read, separated by commas", AT(jobs.paths), checked_job_paths},
     {"Jobs", "jobs-user", Kind::Text, 0, 0, "", kStart, "System user of the jobs if the node runs as root; otherwise, jobs run as the same user as the node", AT(jobs.user)},
     {"Jobs", "jobs-nice", Kind::Number, 0, 19, "", kStart, "Amount by which the priority of jobs is lower than that of the node, as in nice(1)", AT(jobs.nice)},
+    {"Jobs", "jobs-cgroup", Kind::Text, 0, 0, "", kStart, "Folder of a cgroup v2 that is reserved for this node, in which it limits the jobs that have --cpus; by default, its own cgroup if systemd has delegated it", AT(jobs_cgroup)},
     {"Jobs", "jobs-ports-from", Kind::Number, 0, 65535, "", kStart, "First of the TCP ports that jobs and the replicas of PostgreSQL get, or 0 to let the kernel choose them", AT(jobs_first_port)},
     {"Jobs", "jobs-ports-count", Kind::Number, 1, 65535, "", kStart, "Number of ports in the range that begins at jobs-ports-from; a replica of PostgreSQL needs two", AT(jobs_port_count)},
     {"Jobs", "jobs-lease", Kind::Time, 2000, kHour, "", kStart, "If this node loses contact with the cluster, it kills its jobs within this time; after this time, they start on other nodes", AT(jobs.lease)},

@@ -73,6 +73,7 @@ struct Settings : edge::DoorSettings {
     std::string proxy_protocol_networks = "none", proxy_protocol_ports = "all";
     std::string access_log;
     std::string apply;
+    std::string jobs_cgroup;
     uint16_t jobs_first_port = 0, jobs_port_count = 200;
     edge::Options gateway;
     node::Options node;

@@ -34,6 +34,10 @@ void add_program_options(cli::Command& op, JobOptions& options) {
           "Memory for all processes of one copy of the job, and for its files in /work and /tmp")
         .by_default("256MiB")
         .size("8MiB", "65536GiB");
+    op.option("--cpus", options.cpus,
+              "Processor time for all processes of one copy, in cores, such as 0.5; needs a "
+              "delegated cgroup")
+        .by_default("no limit");
     op.option("--processes", spec.processes, "Maximum number of processes and threads of one copy")
         .shows_default()
         .range(uint64_t{1}, job::kProcessesMax);

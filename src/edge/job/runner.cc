@@ -6,6 +6,7 @@
 #include "core/store/lease.h"
 #include "edge/job/limits.def"
 #include "edge/job/options.h"
+#include "edge/shared/client.h"
 #include "edge/shared/context.h"
 #include "edge/shared/feature.h"
 #include "edge/shared/held_lease.h"
@@ -94,7 +95,8 @@ port::Launch launch_of(const edge::Context& gateway, const Options& options,
                         .has_network = spec.has_network,
                         .ports = spec.ports,
                         .disk_bytes = spec.disk_bytes,
-                        .erases = spec.demand.erases};
+                        .erases = spec.demand.erases,
+                        .millicpus = spec.millicpus};
     launch.environment = {
         {"JOB_NAME", order.name},
         {"JOB_COPY", copy},
@@ -477,7 +479,12 @@ public:
 private:
     void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
                Show show) override {
-        if (auto request = job::request_in(command); passes_ && !request.spec.secrets.empty()) {
+        job::Request request = job::request_in(command);
+        // A node of an earlier version would run the job without its limit.
+        if (const auto* feed = client.gateway.about.feed;
+            request.spec.millicpus && feed && feed->layout().level() < kv::Level::Histories)
+            return client.refuse_with(kv::Reply::error(kv::kNotReleased));
+        if (passes_ && !request.spec.secrets.empty()) {
             for (job::Variable& secret : request.spec.secrets)
                 secret.value = passes_->for_storage(kOfJob, secret.value);
             command.values = job::command_of(request).values;

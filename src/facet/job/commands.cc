@@ -147,6 +147,7 @@ std::string describe(Store& store, const Program& program) {
         .add("user", program.user)
         .add("restart", program.demand.restarts)
         .add("memory_bytes", program.demand.memory_bytes)
+        .add("millicpus", unless_empty(program.millicpus))
         .add("created_ms", program.created_ms)
         .add("ended_ms", unless_empty(program.ended_ms))
         .add("exit_code", exit_code_of(program))
@@ -428,7 +429,8 @@ Program program_of(Store& store, const Request& request, const Program* earlier)
         .command = spec.demand.erases ? "(erases its directories)" : shown_command(spec.command),
         .demand = spec.demand,
         .log = {.is_followed = spec.is_followed},
-        .created_ms = store.now()};
+        .created_ms = store.now(),
+        .millicpus = spec.millicpus};
     if (request.verb == Verb::Cron)
         program.cron = {request.when, request.schedule, request.schedule.next_after(store.now())};
     else if (!spec.demand.on_every_node)

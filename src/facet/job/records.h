@@ -120,11 +120,12 @@ struct Program {
     uint64_t end_number = 0;  // the key in Table::Ended, or 0 until the job has ended
     int64_t due_ms = 0;       // the key in Table::Due, or 0
     bool is_in_waiting = false, was_placed = false, is_killed = false;
-    std::string refusal{};  // why no node could ever run the job
+    std::string refusal{};   // why no node could ever run the job
+    uint64_t millicpus = 0;  // as in Spec, for display
 
     bool has_ended() const { return end_number != 0; }
     WIRE_FIELDS(name, serial, token, user, command, demand, cron, copies, log, created_ms, ended_ms,
-                end_number, due_ms, is_in_waiting, was_placed, is_killed, refusal)
+                end_number, due_ms, is_in_waiting, was_placed, is_killed, refusal, millicpus)
 };
 
 }  // namespace asterias::job

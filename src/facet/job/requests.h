@@ -128,8 +128,12 @@ struct Request {
     uint64_t count = 100;
     bool with_ended = false, only_troubled = false;
 
-    WIRE_FIELDS(verb, name, user, spec, when, schedule, is_at_once, cursor, wait_ms, after, count,
-                with_ended, only_troubled)
+    // Released versions expect `when` behind spec.disk_bytes, so later members of Spec come last.
+    WIRE_FIELDS(verb, name, user, spec.command, spec.demand, spec.environment, spec.secrets,
+                spec.inputs, spec.processes, spec.has_network, spec.has_directory, spec.ports,
+                spec.grace_ms, spec.is_followed, spec.token, spec.disk_bytes, when, schedule,
+                is_at_once, cursor, wait_ms, after, count, with_ended, only_troubled,
+                spec.millicpus)
 };
 
 grammar::Table command_table();

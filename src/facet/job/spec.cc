@@ -103,6 +103,7 @@ Result<> read_one_member(std::string_view name, const Value& value, Spec& spec) 
         {"copies", demand.copies, 1, kCopiesMax, " (job-copies-max)"},
         {"node", demand.node, 0, kNodeMost},
         {"memory_bytes", demand.memory_bytes, kMemoryBytesLeast, kMemoryBytesMost},
+        {"millicpus", spec.millicpus, kMillicpusLeast, kMillicpusMost},
         {"disk_bytes", spec.disk_bytes, kMebibyte, kMemoryBytesMost},
         {"processes", spec.processes, 1, kProcessesMax, " (job-processes-max)"},
         {"ports", spec.ports, 0, kPortsMax, " (job-ports-max)"},
@@ -123,8 +124,8 @@ Result<> read_one_member(std::string_view name, const Value& value, Spec& spec) 
     }
     return bad(name,
                "is no member of a description; there are: command, copies, every_node, apart, "
-               "node, restart, memory_bytes, processes, network, ports, env, secrets, inputs, "
-               "read, directory, disk_bytes, erase, grace_ms, follow, token");
+               "node, restart, memory_bytes, millicpus, processes, network, ports, env, secrets, "
+               "inputs, read, directory, disk_bytes, erase, grace_ms, follow, token");
 }
 
 Result<> check_paths(std::vector<std::string>& paths) {
@@ -205,8 +206,9 @@ std::string json_of(const Spec& spec) {
     json::Object inputs;
     for (const auto& [name, content] : spec.inputs)
         inputs.add(name, json::Object().add("base64", json::to_base64(content.view())));
-    return json::Object()
-        .add("command", json::Array::of(spec.command, data))
+    json::Object all;
+    if (spec.millicpus) all.add("millicpus", spec.millicpus);  // earlier versions refuse the member
+    return all.add("command", json::Array::of(spec.command, data))
         .add("copies", spec.demand.copies)
         .add("every_node", spec.demand.on_every_node)
         .add("apart", spec.demand.is_apart)

@@ -10,6 +10,8 @@ namespace asterias::job {
 
 inline constexpr uint64_t kMebibyte = uint64_t{1024} * 1024;
 inline constexpr uint64_t kMemoryBytesLeast = 8 * kMebibyte;
+// The kernel grants no less than 1 ms in a period of 100 ms.
+inline constexpr uint64_t kMillicpusLeast = 10, kMillicpusMost = 1'024'000;
 
 // The value of a secret that a backup has left out. No real value has a zero byte.
 inline constexpr std::string_view kLeftOutSecret{"\0", 1};
@@ -59,9 +61,10 @@ struct Spec {
     bool is_followed = false;               // the output waits for a reader that sends JOB.SEEN
     std::string token{};                    // a second JOB.RUN with the same token starts nothing
     uint64_t disk_bytes = kDiskBytesUsual;  // the size limit of /data
+    uint64_t millicpus = 0;  // processor time, in thousandths of a core, or 0 for no limit
 
     WIRE_FIELDS(command, demand, environment, secrets, inputs, processes, has_network,
-                has_directory, ports, grace_ms, is_followed, token, disk_bytes)
+                has_directory, ports, grace_ms, is_followed, token, disk_bytes, millicpus)
 };
 
 // Errors: InvalidArgument, which names the member. No error quotes the value of a variable.

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "runtime/epoll/net.h"
+#include "runtime/sandbox/cgroup.h"
 
 namespace asterias::sandbox {
 namespace {
@@ -47,7 +48,8 @@ Result<pid_t> spawn_worker(const runtime::Fd& socket) {
 
 class Workers final : public port::Launcher {
 public:
-    Workers(runtime::EpollNet& net, Policy policy) : net_(net), policy_(std::move(policy)) {}
+    Workers(runtime::EpollNet& net, Policy policy)
+        : net_(net), policy_(std::move(policy)), cgroup_(claim_cgroup(policy_.cgroup)) {}
     ~Workers() override { net_.shard().timers().cancel(timer_); }
 
     Result<std::unique_ptr<port::Child>> launch(port::Launch launch,
@@ -64,12 +66,14 @@ private:
             timer_ = {};
             std::erase_if(leaving_,
                           [](pid_t pid) { return ::waitpid(pid, nullptr, WNOHANG) != 0; });
+            if (cgroup_) remove_ended_cgroups(*cgroup_);
             if (!leaving_.empty()) reap_later();
         });
     }
 
     runtime::EpollNet& net_;
     const Policy policy_;
+    const Result<std::string> cgroup_;
     std::vector<pid_t> leaving_;
     port::TimerId timer_{};
 };
@@ -137,6 +141,11 @@ private:
 
 Result<std::unique_ptr<port::Child>> Workers::launch(port::Launch launch,
                                                      port::ChildHandler& handler) {
+    if (launch.millicpus && !cgroup_)
+        return fail(Errc::Unsupported,
+                    "--cpus needs a cgroup v2, but " + cgroup_.error().context +
+                        ". Install the drop-in /usr/share/asterias/jobs.conf or set jobs-cgroup, "
+                        "and restart the node. Or run the job without --cpus");
     Plan plan{.policy = policy_,
               .command = std::move(launch.command),
               .paths = std::move(launch.paths),
@@ -147,7 +156,9 @@ Result<std::unique_ptr<port::Child>> Workers::launch(port::Launch launch,
               .has_network = launch.has_network,
               .deadline_ns = nanoseconds_of(launch.deadline),
               .disk_bytes = launch.disk_bytes,
-              .erases = launch.erases};
+              .erases = launch.erases,
+              .millicpus = launch.millicpus,
+              .cgroup = cgroup_.value_or("")};
     for (const auto& [name, value] : launch.environment)
         plan.environment.push_back({name, Bytes::copy(value)});
     for (const auto& [name, content] : launch.inputs)

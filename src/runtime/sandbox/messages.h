@@ -45,8 +45,10 @@ struct Policy {
     // If this folder exists, programs with a lasting directory see it as /run/asterias.
     std::string published{};
     uint64_t first_port = 0, port_count = 0;  // without a first port, the kernel chooses
+    std::string cgroup{};  // the folder for limits on processor time, or empty (cgroup.h)
 
-    WIRE_FIELDS(user, nice, directories, allowed, hidden, marks, published, first_port, port_count)
+    WIRE_FIELDS(user, nice, directories, allowed, hidden, marks, published, first_port, port_count,
+                cgroup)
 };
 
 // A port::Launch under a policy.
@@ -60,9 +62,11 @@ struct Plan {
     bool has_network = false;
     uint64_t deadline_ns = 0, disk_bytes = 0;
     bool erases = false;
+    uint64_t millicpus = 0;
+    std::string cgroup{};  // the result of claim_cgroup()
 
     WIRE_FIELDS(policy, command, environment, inputs, paths, directory, memory_bytes, processes,
-                ports, has_network, deadline_ns, disk_bytes, erases)
+                ports, has_network, deadline_ns, disk_bytes, erases, millicpus, cgroup)
 };
 
 inline constexpr size_t kLengthBytes = 4;

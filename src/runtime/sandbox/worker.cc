@@ -22,6 +22,7 @@
 #include <utility>
 
 #include "runtime/epoll/system.h"
+#include "runtime/sandbox/cgroup.h"
 #include "runtime/sandbox/directory.h"
 #include "runtime/sandbox/launcher.h"
 #include "runtime/sandbox/walls.h"
@@ -232,9 +233,17 @@ Instant instant_of(uint64_t nanoseconds) {
     return Instant() + std::chrono::duration_cast<Duration>(std::chrono::nanoseconds(nanoseconds));
 }
 
+[[noreturn]] void give_up(const std::string& action) {
+    const std::string complaint = runtime::errno_error(errno, action).context;
+    (void)!::write(STDERR_FILENO, complaint.data(), complaint.size());
+    ::_exit(1);
+}
+
 // In the child, which yields the processor and the disk to the node.
 [[noreturn]] void become_bubblewrap(const Plan& plan, const Walls& walls,
-                                    const runtime::Fd& arguments) {
+                                    const runtime::Fd& arguments, const runtime::Fd& cgroup) {
+    if (cgroup.valid() && ::write(cgroup.get(), "0", 1) != 1)
+        give_up("enter the cgroup for --cpus");
     for (const runtime::Fd& file : walls.files)
         ::fcntl(file.get(), F_SETFD, 0);
     ::fcntl(arguments.get(), F_SETFD, 0);
@@ -251,9 +260,7 @@ Instant instant_of(uint64_t nanoseconds) {
     std::vector<char*> pointers(words.size() + 1);
     std::ranges::transform(words, pointers.begin(), [](std::string& word) { return word.data(); });
     ::execve(walls.bubblewrap.c_str(), pointers.data(), &pointers.back());
-    const std::string complaint = runtime::errno_error(errno, "run " + walls.bubblewrap).context;
-    (void)!::write(STDERR_FILENO, complaint.data(), complaint.size());
-    ::_exit(1);
+    give_up("run " + walls.bubblewrap);
 }
 
 class Worker {
@@ -329,6 +336,9 @@ port::Ending Worker::supervise() {
 }
 
 Result<> Worker::start() {
+    // This comes first, because prepare_walls() gives up the rights of root.
+    runtime::Fd cgroup;
+    if (plan_->millicpus) cgroup = TRY(make_cgroup(*plan_));
     walls_ = TRY(prepare_walls(*plan_));
     if (walls_.directory.valid()) {
         for (const auto& [name, value] : plan_->environment)
@@ -354,7 +364,7 @@ Result<> Worker::start() {
         ::dup2(::open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
         ::dup2(output.to.get(), STDOUT_FILENO);
         ::dup2(errors.to.get(), STDERR_FILENO);
-        become_bubblewrap(*plan_, walls_, arguments);
+        become_bubblewrap(*plan_, walls_, arguments, cgroup);
     }
     bubblewrap_ = child;
     walls_.files.clear();

@@ -1,8 +1,11 @@
 #include "tool/job/commands.h"
 
+#include <cmath>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+
+#include <fmt/format.h>
 
 #include "client/console/json_output.h"
 #include "client/console/text.h"
@@ -36,6 +39,12 @@ Result<job::Variable> variable_of(const std::string& text, bool is_secret) {
 Result<job::Spec> spec_of(const JobOptions& options) {
     job::Spec spec = options.spec;
     spec.grace_ms = static_cast<uint64_t>(options.grace_s * 1000);
+    if (options.cpus) {
+        const double millicpus = std::round(*options.cpus * 1000);
+        const bool fits = millicpus >= job::kMillicpusLeast && millicpus <= job::kMillicpusMost;
+        if (!fits) return fail(Errc::InvalidArgument, "--cpus takes a number from 0.01 to 1024");
+        spec.millicpus = static_cast<uint64_t>(millicpus);
+    }
     for (const std::string& text : options.variables)
         spec.environment.push_back(TRY(variable_of(text, false)));
     for (const std::string& text : options.secrets)
@@ -250,8 +259,10 @@ std::string programs_text(const json::Value& list) {
 }
 
 std::string program_text(const json::Value& program) {
+    const auto cpus = static_cast<double>(program.number("millicpus")) / 1000;
     std::string text = program.string("name") + " (" + program.string("state") + ") with " +
                        size_text(program.number("memory_bytes")) +
+                       (cpus > 0 ? fmt::format(" and {} CPU{}", cpus, cpus == 1 ? "" : "s") : "") +
                        " for each copy: " + shown(program.string("command")) + "\n";
     if (program.boolean("refused"))
         text += "It cannot run: " + shown(program.string("reason")) + "\n";

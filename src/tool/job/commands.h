@@ -14,6 +14,7 @@ struct JobOptions {
     job::Spec spec;
     std::vector<std::string> variables, secrets, inputs;  // unparsed command-line values
     double grace_s = 10;
+    std::optional<double> cpus;
     bool detaches = false, follows = false, with_ended = false, is_at_once = false, json = false;
     bool erases = false, is_forced = false;
 };
