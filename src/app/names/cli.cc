@@ -183,7 +183,7 @@ void add_deliver_operation(cli::Command& service) {
     auto& rule = service.state<RuleOptions>();
     auto& op = add_rule_operation(
         service, "deliver",
-        "Deliver a queue or a change feed to a service, or show or change such a delivery",
+        "Deliver a queue, a topic or a change feed to a service, or show or change a delivery",
         "asterias route list --kind delivery lists the deliveries.\n"
         "Exit code 4 if the delivery does not exist.\n"
         "Example: asterias service deliver mail --queue outbox --service mailer\n"
@@ -192,13 +192,15 @@ void add_deliver_operation(cli::Command& service) {
     op.option("name", rule.name, "Name of the delivery").required();
     add_member_option(op, "--service", "service", "Service that is called");
     add_member_option(op, "--queue", "queue", "Queue whose messages are delivered");
+    add_member_option(op, "--topic", "topic",
+                      "Topic whose records are delivered, in order within each partition");
     add_member_option(op, "--prefix", "feed.prefix",
                       "Deliver the changes of the keys with this prefix");
     add_member_option(op, "--path", "path", "Path of the calls; by default, /");
     add_member_option(op, "--timeout", "timeout", "Time for one call; by default, 30s", "TIME");
     add_member_option(op, "--concurrency", "concurrency",
                       "Concurrent calls on each node; by default, 4", "N");
-    add_change_options(op, rule, "Remove the delivery, but keep its queues");
+    add_change_options(op, rule, "Remove the delivery, but keep its queues and offsets");
 }
 
 }  // namespace

@@ -110,7 +110,7 @@ constexpr size_t kOtherMembersColumns = 60;
 // Returns the fields of a rule that `list` prints as separate columns.
 std::vector<std::string> columns_of(Kind kind) {
     if (kind == Kind::Route) return {"host", "path", "port", "service"};
-    if (kind == Kind::Delivery) return {"queue", "feed", "service"};
+    if (kind == Kind::Delivery) return {"queue", "feed", "topic", "service"};
     return {};
 }
 

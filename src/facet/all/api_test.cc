@@ -83,7 +83,7 @@ TEST(TypedRequests, FitTheTablesOfTopicsAndFiles) {
     const Pairs pairs{{kAny, kAny}};
     const grammar::Table topics = topic_commands::command_table();
     expect_fits(topics, TopicAppend{kAny, kAny, kAny});
-    expect_fits(topics, TopicRead{kAny, kAny, kAny, kAny});
+    expect_fits(topics, TopicRead{kAny, kAny, kAny, kAny, kAny, kAny});
     expect_fits(topics, TopicCommit{kAny, kAny, kAny, kAny, kAny});
     expect_fits(topics, TopicImport{kAny, kAny, kAny});
     expect_fits(topics, TopicCreate{kAny, kAny, pairs});

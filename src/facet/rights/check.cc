@@ -12,10 +12,12 @@
 #include "facet/queue/names.h"
 #include "facet/queue/requests.h"
 #include "facet/rights/needs.h"
+#include "facet/route/rules.h"
 #include "facet/topic_commands/requests.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
 #include "wire/errors/kinds.h"
+#include "wire/json/json.h"
 
 namespace asterias::rights {
 namespace {
@@ -424,6 +426,16 @@ bool numbers_topic_command(const CommandSpec& spec, const Request& request) {
             is(request[spec.wrapped_at()], "topic.commit"));
 }
 
+// A delivery reads a topic and commits offsets on behalf of the user who stores its rule.
+Verdict check_delivery(const Subject& subject, const Request& request) {
+    if (route::kind_of(request[1].view()) != route::Kind::Delivery) return {};
+    const std::string topic = json::parse_or_null(request[3].view()).string("topic");
+    if (topic.empty()) return {};
+    if (!subject.may(Action::ReadTopic, topic)) return Denial{Reason::Command, "topic.read"};
+    if (subject.may(Action::JoinGroup, route::group_of_delivery(request[2].view()))) return {};
+    return Denial{Reason::Command, "topic.commit"};
+}
+
 }  // namespace
 
 Verdict check(const Subject& subject, const CommandSpec& spec, const Request& request) {
@@ -432,6 +444,10 @@ Verdict check(const Subject& subject, const CommandSpec& spec, const Request& re
         return check_with_acls(subject, spec, request);
     if (subject.acls && numbers_topic_command(spec, request))
         return check_inner(subject, spec, request);
+    if (spec.id == CommandId::ProxySet && request.size() == 4) {
+        const Verdict denial = check_by_rules(subject, spec, request);
+        return denial ? denial : check_delivery(subject, request);
+    }
     return check_by_rules(subject, spec, request);
 }
 

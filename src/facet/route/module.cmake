@@ -1,4 +1,4 @@
 module(DEPS base wire wire/errors wire/json core/balance core/store proto/resp proto/http
             facet/parse facet/lua facet/names
-            facet/queue
+            facet/queue facet/topic
        TEST_DEPS facet/all)

@@ -9,6 +9,7 @@
 #include "facet/route/limits.def"
 #include "facet/route/paths.h"
 #include "facet/route/requests.h"
+#include "facet/topic/settings.h"
 #include "proto/http/request.h"
 
 namespace asterias::route {
@@ -326,7 +327,7 @@ kv::Level level_of(const json::Value& document) {
     std::optional<json::Mistake> mistake;
     Form form(document, mistake);
     const auto has = [&form](std::string_view name) { return form.has(name); };
-    if (has("buffer-requests")) return kv::Level::Histories;
+    if (has("buffer-requests") || has("topic")) return kv::Level::Histories;
     return std::ranges::any_of(kNewMembers, has) ? kv::Level::Packs : kv::Level::Sections;
 }
 
@@ -340,7 +341,14 @@ Read<Delivery> read_delivery(std::string_view name, const json::Value& document)
     form.text("service", delivery.service, names::kNameBytesMax);
     if (const auto why = check_name(Kind::Service, delivery.service)) form.refuse("service", *why);
     delivery.feed = read_feed(form);
-    if (!delivery.feed && !form.has("queue")) form.refuse("queue", "or feed is missing");
+    if (form.has("topic")) {
+        form.text("topic", delivery.topic, kDeliveryTextBytesMax);
+        if (!topic::check_name(delivery.topic))
+            form.refuse("topic", "takes a name of 1 to 249 letters, digits, '.', '_' and '-'");
+        if (delivery.feed || form.has("queue")) form.refuse("topic", "excludes queue and feed");
+    } else if (!delivery.feed && !form.has("queue")) {
+        form.refuse("queue", "or feed or topic is missing");
+    }
     delivery.queue = "delivery:" + std::string(name);
     form.text("queue", delivery.queue, kDeliveryTextBytesMax);
     if (const auto queue = queue::Name::read(delivery.queue); !queue || queue->local.empty())
@@ -355,6 +363,8 @@ Read<Delivery> read_delivery(std::string_view name, const json::Value& document)
     if (mistake) return std::unexpected(std::move(*mistake));
     return delivery;
 }
+
+std::string group_of_delivery(std::string_view name) { return "delivery:" + std::string(name); }
 
 std::string cursor_queue_of(std::string_view name) {
     return "delivery:" + std::string(name) + ":cursor";

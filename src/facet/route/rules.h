@@ -115,8 +115,8 @@ std::optional<std::string> check_name(Kind kind, std::string_view name);
 // The proxy writes these headers itself, since they frame a message or belong to one connection.
 bool is_framing(std::string_view name);
 
-// The rule by which a queue or a change feed calls a service. The module edge/queue/delivery makes
-// the calls, and docs/guide/calls.md describes the fields.
+// The rule by which a queue, a change feed or a topic calls a service. The module
+// edge/queue/delivery makes the calls, and docs/guide/calls.md describes the fields.
 // Threading: values and pure functions.
 struct Delivery {
     // A change feed, written in a rule as { prefix = "order:" }.
@@ -128,14 +128,17 @@ struct Delivery {
     std::string service;
     std::string queue{};  // with a change feed, the default is delivery:NAME
     std::optional<Feed> feed{};
+    std::string topic{};  // if set, there is neither a queue nor a feed
     std::string method = "POST", path = "/";
     Duration timeout = seconds(30);  // for each call
     Duration lease = seconds(10);    // a dead node's messages are redelivered after this time
-    uint32_t concurrency = 4;        // concurrent calls per node
+    uint32_t concurrency = 4;        // concurrent calls per node; with a topic, in all
 };
 
 Read<Delivery> read_delivery(std::string_view name, const json::Value& document);
 // Returns the name of the queue that stores the change feed's cursor as its only message.
 std::string cursor_queue_of(std::string_view name);
+// Returns the name of the consumer group of a topic's delivery, which is also that of its lock.
+std::string group_of_delivery(std::string_view name);
 
 }  // namespace asterias::route

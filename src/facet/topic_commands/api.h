@@ -20,8 +20,8 @@ struct TopicAppend {
 
 struct TopicRead {
     Word topic;
-    Option partition{}, from{}, count{};
-    REQUEST_FIELDS(TopicRead, topic, partition, from, count)
+    Option partition{}, from{}, count{}, group{}, wait{};
+    REQUEST_FIELDS(TopicRead, topic, partition, from, count, group, wait)
 };
 
 struct TopicCommit {

@@ -134,7 +134,7 @@ def test_a_feed_goes_on_with_a_gap_after_a_restore_into_a_new_cluster(start_clus
 @pytest.mark.parametrize(
     "words, named",
     [
-        (["--service", "a"], "queue or feed is missing"),
+        (["--service", "a"], "queue or feed or topic is missing"),
         (["--service", "a", "--prefix", "a", "--set", "feed.key=b"], "one of key, prefix"),
         (["--service", "a", "--queue", "q", "--path", "do"], "begins with a slash"),
         (["--service", "a", "--queue", "q", "--concurrency", 0], "1 to 256"),

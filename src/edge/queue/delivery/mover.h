@@ -1,8 +1,10 @@
-// edge/queue/delivery/mover.h: the base class of the courier and the feed pump of a delivery.
+// edge/queue/delivery/mover.h: the base class of the couriers and the feed pump of a delivery.
 // Threading: one shard. A mover is destroyed before its gateway, and its callbacks end with it.
 #pragma once
 
 #include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,6 +12,7 @@
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
 #include "facet/queue/api.h"
+#include "facet/route/api.h"
 #include "facet/route/rules.h"
 #include "wire/admin/findings.h"
 
@@ -22,6 +25,15 @@ struct Figures {
 };
 
 using edge::is_error;
+
+inline constexpr uint64_t kFailuresReported = 5;  // consecutive ones
+
+// These take the reply of SERVICE.CALL. The status is 0 if the service has not answered.
+int64_t status_of(const kv::Reply& response);
+std::optional<Duration> retry_after_of(const kv::Reply& response);
+std::string failure_in(const kv::Reply& response);
+
+bool fits_header(std::string_view value);
 
 class Mover {
 public:
@@ -38,7 +50,7 @@ public:
 
     virtual void start() = 0;
     // Starts no new work, and finishes the work in progress.
-    void stop();
+    virtual void stop();
     bool has_ended() const { return is_stopped_ && commands_ == 0; }
     virtual void add_findings(std::vector<admin::Finding>& all) const;
 
@@ -58,6 +70,12 @@ protected:
     bool may_go_on() const { return !is_stopped_ && !pause_timer_.running(); }
     bool is_stopped() const { return is_stopped_; }
     bool is_troubled() const { return trouble_.exists(); }
+    bool has_service() const;
+    admin::Finding no_instance() const;
+    api::DeliveryCall call_with(const Bytes& body) const;
+    // Begins the span of an attempt, and adds its context to the call.
+    edge::Span begin_span(api::DeliveryCall& call, std::string_view parent, std::string_view state,
+                          uint64_t attempt) const;
     admin::Finding finding(admin::FindingCode code, const std::string& what,
                            std::string next) const;
 
@@ -73,5 +91,8 @@ private:
     bool is_stopped_ = false;
     edge::Anchor<Mover> anchor_{*this};
 };
+
+// Defined in topic_courier.cc.
+std::unique_ptr<Mover> make_topic_courier(Mover::MoverParts parts);
 
 }  // namespace asterias::edge_delivery

@@ -1,9 +1,8 @@
 // The worker that runs the delivery rules, with a Courier (queue to service) and a FeedPump (change
-// feed to queue).
+// feed to queue). Topics have their own courier, in topic_courier.cc.
 #include "edge/shared/worker.h"
 
 #include <algorithm>
-#include <charconv>
 #include <list>
 #include <map>
 
@@ -41,7 +40,6 @@ private:
     };
     using HeldIterator = std::list<Held>::iterator;
 
-    bool has_service() const;
     void await_service();
     void take(const kv::Reply& messages);
     // Also begins the span of the attempt.
@@ -100,29 +98,11 @@ private:
 namespace {
 
 constexpr Duration kTakeWait = seconds(60);
-constexpr uint64_t kFailuresReported = 5;
 constexpr Duration kFailureRemembered = seconds(600);
-constexpr int64_t kRetryAfterSecondsMax = 3600;
 
 // These HTTP statuses blame the message itself. Others, such as 404, may end with a deployment.
 bool is_hopeless(int64_t status) {
     return status == 400 || status == 413 || status == 415 || status == 422;
-}
-
-std::optional<Duration> retry_after_of(const kv::Reply& headers) {
-    for (size_t i = 0; i + 1 < headers.items.size(); i += 2) {
-        if (!edge::is(headers.items[i].text, "retry-after")) continue;
-        const std::string_view text = headers.items[i + 1].text.view();
-        int64_t number = 0;
-        if (std::from_chars(text.begin(), text.end(), number).ptr == text.end() && number > 0)
-            return seconds(std::min(number, kRetryAfterSecondsMax));
-    }
-    return std::nullopt;
-}
-
-bool fits_header(std::string_view value) {
-    return !value.empty() && value.size() <= 255 &&
-           std::ranges::all_of(value, [](char c) { return c >= ' ' && c <= '~'; });
 }
 
 constexpr Duration kCursorWait = seconds(10);
@@ -199,7 +179,8 @@ private:
         if (!rule) return {};
         const Mover::MoverParts parts{gateway_, figures_, name, *rule, [this] { drop_ended(); }};
         Movers movers;
-        movers.push_back(std::make_unique<Courier>(parts));
+        movers.push_back(rule->topic.empty() ? std::make_unique<Courier>(parts)
+                                             : make_topic_courier(parts));
         if (rule->feed) movers.push_back(std::make_unique<FeedPump>(parts));
         for (const auto& mover : movers)
             mover->start();
@@ -219,15 +200,6 @@ private:
 };
 
 }  // namespace
-
-bool Courier::has_service() const {
-    return parts_.gateway.about.names->read([this](const names::Copy& copy) {
-        names::Path path;
-        if (!path.append(rule_.service) || !copy.directory.resolve(path)) return false;
-        const names::Service* service = copy.directory.service(path.view());
-        return service && !service->healthy.empty();
-    });
-}
 
 // Waits for an instance. Watches all service names, because this name may link to another one.
 void Courier::await_service() {
@@ -274,11 +246,7 @@ resp::Request Courier::call_for(const api::QueueMessage& message, edge::Span& sp
     // A restore can reuse the ID of a lost message. The body's hash keeps the keys distinct.
     const std::string key = parts_.name + "-" + std::to_string(message.id) + "-" +
                             std::to_string(stable_hash(message.body.view()));
-    api::DeliveryCall call{{.service = rule_.service,
-                            .method = rule_.method,
-                            .path = rule_.path,
-                            .body = message.body,
-                            .timeout = rule_.timeout}};
+    api::DeliveryCall call = call_with(message.body);
     const auto add_header = [&call](std::string_view literal, const std::string& value) {
         if (fits_header(value)) call.header.emplace_back(Bytes::literal(literal), value);
     };
@@ -288,17 +256,11 @@ resp::Request Courier::call_for(const api::QueueMessage& message, edge::Span& sp
     add_header("Content-Type", properties.string("content_type"));
     add_header("Content-Encoding", properties.string("content_encoding"));
     const json::Value& headers = properties["headers"];
-    span = parts_.gateway.tracer.begin(trace::Kind::Consumer,
-                                       trace::read_context(headers.string(trace::kParentHeader),
-                                                           headers.string(trace::kStateHeader)));
+    span = begin_span(call, headers.string(trace::kParentHeader),
+                      headers.string(trace::kStateHeader), message.deliveries);
     if (!span) return call;
     span.describe_message("process", rule_.queue);
     span.set("messaging.message.id", std::to_string(message.id));
-    span.set("asterias.delivery.name", parts_.name);
-    span.set("asterias.delivery.attempt", static_cast<int64_t>(message.deliveries));
-    add_header("traceparent", span.context().traceparent());
-    if (const std::string& state = span.context().state; !state.empty())
-        call.header.emplace_back("tracestate", state);
     return call;
 }
 
@@ -338,7 +300,7 @@ resp::Request Courier::verdict_on(const Bytes& receipt, const kv::Reply& respons
         return give_back_untried(receipt);
     }
     recover();
-    const int64_t status = response.items.empty() ? 0 : response.items[0].integer;
+    const int64_t status = status_of(response);
     if (status / 100 == 2) {
         failures_ = 0;
         parts_.figures.acknowledged.add();
@@ -346,20 +308,15 @@ resp::Request Courier::verdict_on(const Bytes& receipt, const kv::Reply& respons
     }
     ++failures_;
     failed_at_ = parts_.gateway.now();
-    last_failure_ =
-        status ? "the status " + std::to_string(status) : without_controls(response.text.view());
+    last_failure_ = failure_in(response);
     api::QueueNack nack{.queue = rule_.queue, .receipt = receipt, .is_dead = is_hopeless(status)};
     (nack.is_dead ? parts_.figures.rejected : parts_.figures.failed).add();
-    if (!nack.is_dead && status != 0) nack.delay = retry_after_of(response.items[1]);
+    if (!nack.is_dead) nack.delay = retry_after_of(response);
     return nack;
 }
 
 void Courier::add_findings(std::vector<admin::Finding>& all) const {
-    if (!has_service())
-        return all.push_back(finding(admin::FindingCode::DeliveryNoInstance,
-                                     "waits, because " + rule_.service + " has no healthy instance",
-                                     "Start the service. Run asterias service find " +
-                                         rule_.service + " --all to see its instances."));
+    if (!has_service()) return all.push_back(no_instance());
     Mover::add_findings(all);
     if (failures_ >= kFailuresReported && parts_.gateway.now() - failed_at_ < kFailureRemembered)
         all.push_back(finding(
