@@ -14,7 +14,7 @@ STREAMS = ["stream", "stream_transactions", "stream_pauses", "stream_moves", "st
 STREAMS += ["stream_modes", "stream_ap", "stream_disaster", "stream_clocks", "stream_store"]
 STREAMS += ["stream_deposed", "stream_reuse"]
 MODES = {"ap": 500, "ap_nodes": 50, "ap_expiry": 200, "ap_restarts": 200}
-MODES |= {"bounded_reads": 240, "sync": 100, "async": 100}
+MODES |= {"bounded_reads": 240, "sync": 100, "async": 100, "mode_changes": 100}
 
 Commands = dict[str, list[object]]  # by the name of the file that keeps the output
 Outputs = dict[str, str]

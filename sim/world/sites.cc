@@ -165,6 +165,7 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
     if (scenario.world.trial == "bounded")
         add_sites(sites, {"bounded.by_follower", "bounded.stale", "bounded.with_lag"});
     if (scenario.world.trial == "sync") sites.emplace_back("sync.went_on");
+    if (scenario.world.trial == "modes") add_sites(sites, {"modes.changed", "modes.promised"});
     if (scenario.world.trial == "async") sites.emplace_back("async.lost");
     for (const FaultSpec& fault : scenario.faults)
         std::visit(SitesOf{sites}, fault);

@@ -62,7 +62,7 @@ SESSIONS = (
     ("README.md", "docs/guide/quickstart.md"),
     ("README.md", "docs/guide/locks.md"),
     ("README.md", "docs/guide/calls.md"),
-    ("README.md", "docs/guide/consistency.md"),
+    ("README.md", "docs/guide/consistency.md", "docs/guide/mode-changes.md"),
     ("README.md", "docs/guide/clients.md", "docs/guide/http.md", "docs/guide/feed.md"),
     ("README.md", "docs/guide/failover.md"),
     ("docs/operate/deploy.md", "docs/operate/scale.md", "docs/operate/recover.md"),

@@ -377,6 +377,94 @@ std::string AsyncTrial::conclude() {
     return {};
 }
 
+// An operator changes the mode again and again, while each write adds a new member to one set. A
+// mode is in force from the end of its order until the next order begins.
+//
+// 1. A write that begins and ends under `cp` or `sync` is not lost. In `sync`, all copies have it.
+// 2. A member that a read has seen under these modes is not lost, even if `async` wrote it.
+class ModesTrial final : public Trial {
+public:
+    ModesTrial(Cluster& cluster, const WorldSpec& world)
+        : Trial(cluster, world, milliseconds(25)) {}
+
+private:
+    node::KeyspaceChange creation() const override { return {.mode = dial::Mode::Async}; }
+    void step() override;
+    std::string conclude() override;
+
+    void change_mode();
+    bool is_safe_since(uint64_t order) const { return order == orders_ && is_safe_; }
+
+    uint64_t orders_ = 0;
+    dial::Mode ordered_ = dial::Mode::Async;
+    bool is_safe_ = false;                                   // `cp` or `sync` is in force
+    std::optional<std::pair<uint32_t, uint64_t>> ordering_;  // the machine, and its boots
+    Duration next_change_{};
+    size_t members_ = 0;
+    std::set<size_t> promised_;
+};
+
+void ModesTrial::change_mode() {
+    if (ordering_ && cluster_.machines()[ordering_->first]->boots == ordering_->second) return;
+    if (now() < next_change_) return;
+    using enum dial::Mode;
+    ordered_ = ordered_ != Async && prng_.chance(0.7) ? Async : prng_.chance(0.7) ? Cp : Sync;
+    is_safe_ = false;
+    ++orders_;
+    const uint32_t machine = any_running();
+    ordering_ = {machine, cluster_.machines()[machine]->boots};
+    cluster_.process(machine)->order_keyspace(
+        {.what = node::KeyspaceChange::What::Set, .name = std::string(kKeyspace), .mode = ordered_},
+        [this](const std::string& fate) {
+            cluster_.say("operator: mode " + std::string(dial::name_of(ordered_)) + ": " + fate);
+            ordering_.reset();
+            const bool has_ended = fate.starts_with('{');  // else it is an error
+            is_safe_ = has_ended && ordered_ != Async;
+            count("modes.changed", has_ended);
+            next_change_ = now() + milliseconds(prng_.between(100, 1500));
+        });
+}
+
+void ModesTrial::step() {
+    change_mode();
+    const size_t member = members_++,
+                 earlier = member - prng_.below(std::min<size_t>(members_, 40));
+    const uint64_t order = is_safe_ ? orders_ : 0;
+    ask(any_running(), call("sadd", "members", {std::to_string(member)}), {},
+        [this, member, order](const execute::Outcome& outcome, Fate fate) {
+            if (fate != Fate::Done || !is_safe_since(order)) return;
+            promised_.insert(member);
+            if (ordered_ != dial::Mode::Sync) return;
+            for (const uint32_t machine : running())
+                if (const auto replica = replica_on(machine);
+                    replica && replica->durable < outcome.evidence.index)
+                    breach("entry " + to_string(outcome.evidence.index) +
+                           " was acknowledged in the mode sync, and is not on " + name_of(machine));
+        });
+    ask(any_running(), call("sismember", "members", {std::to_string(earlier)}), {},
+        [this, earlier, order](const execute::Outcome& outcome, Fate fate) {
+            if (fate == Fate::Done && is_safe_since(order) && outcome.reply.integer == 1)
+                promised_.insert(earlier);
+        });
+}
+
+std::string ModesTrial::conclude() {
+    std::string missing = within(world_.liveness, [this] {
+        const std::string open = unanswered();
+        return open.empty() ? cluster_.settled(cluster_.founders()) : open;
+    });
+    if (!missing.empty()) return missing;
+    const auto last = read_all({call("smembers", "members")});
+    if (!last) return "the set cannot be read";
+    count("modes.promised", promised_.size());
+    for (const kv::Reply& member : last->front().items)
+        promised_.erase(static_cast<size_t>(number_in(member)));
+    if (!promised_.empty())
+        breach("member " + std::to_string(*promised_.begin()) +
+               " is lost, although it was written or read in the mode cp or sync");
+    return {};
+}
+
 constexpr size_t kTrialBreachesMax = 8;
 constexpr uint64_t kTrialStreams = uint64_t{1} << 60;  // above the stream ids of connections
 
@@ -388,6 +476,7 @@ std::unique_ptr<Trial> Trial::make(Cluster& cluster, const WorldSpec& world) {
     if (world.trial == "bounded") return std::make_unique<BoundedTrial>(cluster, world);
     if (world.trial == "sync") return std::make_unique<SyncTrial>(cluster, world);
     if (world.trial == "async") return std::make_unique<AsyncTrial>(cluster, world);
+    if (world.trial == "modes") return std::make_unique<ModesTrial>(cluster, world);
     if (world.trial == "files" || world.trial == "fragments")
         return std::make_unique<FileTrial>(cluster, world);
     return nullptr;

@@ -142,7 +142,7 @@ std::string terms_text(const admin::KeyspaceList::Keyspace& k) {
     if (k.consistency != "default") text += " --consistency " + k.consistency;
     if (k.conflicts) text += " --conflicts " + *k.conflicts;
     if (k.unsynced_max > 0U) text += fmt::format(" --unsynced-max {}", *k.unsynced_max);
-    if (k.lag_max_ms) text += " --lag-max " + units::text_of_time(*k.lag_max_ms);
+    if (k.lag_max_ms > 0U) text += " --lag-max " + units::text_of_time(*k.lag_max_ms);
     if (k.without && !k.without->empty())
         text += fmt::format(" --without {}", fmt::join(*k.without, ","));
     return text.empty() ? text : "  Settings:" + text + "\n";
@@ -168,6 +168,8 @@ std::string text_of(const admin::KeyspaceList::Keyspace& k) {
                     fmt::join(k.founded_on, ","));
     if (k.now && !k.in_a_partition.empty()) text += "  " + k.in_a_partition + "\n";
     text += terms_text(k);
+    if (k.lag_max_ms == 0U)
+        text += "  A change of its mode is unfinished. Repeat asterias keyspace set --mode.\n";
     if (k.partitions > 1 || k.partitions_auto)
         text += fmt::format("  It has {}{}.\n", count_text(k.partitions, "partition"),
                             k.partitions_auto ? ". The number follows its size and load" : "");
@@ -255,10 +257,6 @@ Result<void> add_choice(const std::string& text, node::KeyspaceChange& change) {
 Result<void> add_mode(const Arguments& arguments, node::KeyspaceChange& change) {
     constexpr uint64_t kLagMsLeast = 10;
     if (const std::string text = arguments.text("mode"); !text.empty()) {
-        if (arguments.op() != "create")
-            return invalid(
-                "the mode is chosen when a keyspace is created. Create another one with asterias "
-                "keyspace create NAME --mode MODE, and copy the keys");
         const auto mode = dial::parse_mode(text);
         if (!mode) return invalid("mode: takes cp, ap, sync or async, not '" + text + "'");
         change.mode = *mode;
@@ -343,7 +341,7 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
     if (sets_nothing(arguments))
         return invalid(
             "there is nothing to set: give copies, partitions, bytes_max, evict or history, or "
-            "consistency, conflicts, unsynced_max, lag_max or without");
+            "mode, consistency, conflicts, unsynced_max, lag_max or without");
     TRY(add_mode(arguments, change));
     change.on = TRY(nodes_in(arguments, "on"));
     change.auto_copies = arguments.text("copies") == "auto";
@@ -425,7 +423,7 @@ public:
             return caller.fail(
                 kUsage,
                 "give --copies, --partitions, --bytes-max, --evict, --no-evict or --history, or "
-                "--consistency, --conflicts, --unsynced-max, --lag-max or --without");
+                "--mode, --consistency, --conflicts, --unsynced-max, --lag-max or --without");
         if (call_.arguments.flag("dry_run"))
             return op_ == "drop" ? run_check(call_, {"name", "force", "break_object_locks"})
                                  : run_dry(call_);
@@ -592,7 +590,7 @@ AdminCommand keyspace_command() {
         {.name = "history_bytes",
          .type = Type::Size,
          .help = "Maximum size of the history; by default, 64MiB"},
-        {.name = "mode", .help = "Refused, because the mode is chosen by keyspace create"},
+        {.name = "mode", .help = "New mode: cp, sync or async; no keyspace changes to or from ap"},
         {.name = "dry_run",
          .type = Type::Flag,
          .help = "Change nothing, and report how much would be copied",
@@ -626,9 +624,9 @@ AdminCommand keyspace_command() {
                 "drop",
                 "Drop a keyspace and return its prefix to `default`; refused while it holds keys",
                 "cart", drop_parameters()),
-            keyspace_change("set",
-                            "Change the replicas, partitions, size limit, history or consistency",
-                            "cart --bytes-max 2GiB --evict", with_terms(std::move(set))),
+            keyspace_change(
+                "set", "Change the replicas, partitions, size limit, history, mode or consistency",
+                "cart --bytes-max 2GiB --evict", with_terms(std::move(set))),
             check_operation(check_keyspace_drop, {"drop"}),
             {.name = "restored",
              .help = "End all leases and fencing tokens; a step of asterias restore",

@@ -64,6 +64,11 @@ Result<Objects> read_keyspaces(const Kind& kind, Cluster& cluster) {
             std::ranges::replace(member, '-', '_');
             if (row.has(member)) object.values[field.name] = row.string(member);
         }
+        // A change of the mode is unfinished, so every mode of a file differs from this one.
+        if (object["lag-max"] == "0") {
+            object.values.erase("mode");
+            object.values.erase("lag-max");
+        }
         object.values["evict"] = row.boolean("evict") ? "1" : "0";
         if (!row.boolean("copies_chosen")) object.values["copies"] = "auto";
         if (row.boolean("partitions_auto")) object.values["partitions"] = "auto";
@@ -78,7 +83,12 @@ Result<> find_keyspace_obstacles(Cluster& cluster, const Change& change, Mistake
             "keyspace", {{"op", "check"}, {"of", "drop"}, {"name", change.name}, {"force", "1"}});
         return add_obstacles(plan, obstacles);
     }
-    const std::string mode = (change.present ? *change.present : *change.wanted)["mode"];
+    const bool sets_mode = !change.present || change.changed.has("mode");
+    const std::string mode = (sets_mode ? *change.wanted : *change.present)["mode"];
+    if (change.present && (mode == "ap") != ((*change.present)["mode"] == "ap"))
+        obstacles.push_back({"mode",
+                             "a keyspace cannot change to or from the mode ap. Keep the "
+                             "present mode, or choose another name"});
     for (const auto& [field, needed] :
          Values{{"conflicts", "ap"}, {"unsynced-max", "ap"}, {"lag-max", "async"}})
         if (change.changed.has(field) && mode != needed)
@@ -319,7 +329,7 @@ Result<> store_backup(Cluster& cluster, const Change& change) {
 
 Kind keyspace_kind() {
     return {.name = "keyspace",
-            .fields = {{"mode", Type::Text, "cp", Use::Fixed, {"cp", "ap", "sync", "async"}},
+            .fields = {{"mode", Type::Text, "cp", Use::Changeable, {"cp", "ap", "sync", "async"}},
                        {"copies", Type::Text, "auto"},
                        {"partitions", Type::Text, "1"},
                        {"bytes-max", Type::Size, "0"},

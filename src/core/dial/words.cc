@@ -122,6 +122,9 @@ std::string of_sync(const Terms& terms, uint32_t copies) {
 }
 
 std::string of_async(const Terms& terms, uint32_t copies) {
+    if (terms.lag_ms == 0)
+        return "only a side with " + majority_of(copies) +
+               " takes writes, because a change of the mode is unfinished";
     const std::string alone =
         "a primary that is cut off acknowledges writes for up to " + text_of_ms(terms.lag_ms);
     if (copies == 2) return alone + ", and then both sides refuse until the network heals";

@@ -441,7 +441,7 @@ bool Core::begin_install(Instant now, const SnapshotMeta& meta) {
     impl_->advance_clock(now);
     return impl_->begin_install(meta);
 }
-void Core::require_all_but(std::vector<NodeId> excused) {
+void Core::require_all_but(std::optional<std::vector<NodeId>> excused) {
     impl_->all_but = std::move(excused);
     if (impl_->leading()) impl_->advance_commit_by_quorum();
 }

@@ -326,8 +326,8 @@ public:
     bool holds(LogIndex index, Term term) const;
 
     // From now on a commit needs, beside its majority, every voter that is not on one of these
-    // nodes. This only delays commits, so replicas need not agree on it.
-    void require_all_but(std::vector<NodeId> excused);
+    // nodes. This only delays commits, so replicas need not agree on it. Nullopt ends the rule.
+    void require_all_but(std::optional<std::vector<NodeId>> excused);
     // Returns a node whose voter this leader needs and has not heard lately, or 0.
     NodeId missing_voter() const;
 

@@ -88,7 +88,7 @@ Keyspace adopted(const Catalogue& own, const Keyspace& here, const Keyspace& wan
     k.copies_chosen = here.copies_chosen;
     k.members = here.members;
     k.pinned = here.pinned;
-    k.settings.terms.excused = here.settings.terms.excused;
+    if (k.settings.mode == dial::Mode::Sync) k.settings.terms.excused = here.settings.terms.excused;
     if (!k.holds()) k.retired_at = {};  // an entry of the primary's log
     for (auto* quorum : {&k.settings.terms.usual.reads, &k.settings.terms.usual.writes})
         if (*quorum && **quorum > k.copies) *quorum = static_cast<uint8_t>(k.copies);

@@ -36,6 +36,7 @@ inline constexpr std::string_view kGroups = "groups";
 inline constexpr std::string_view kShares = "shares";
 inline constexpr std::string_view kUsage = "usage";
 inline constexpr std::string_view kModes = "modes";
+inline constexpr std::string_view kFollows = "follows";
 inline constexpr std::string_view kKafka = "kafka";
 inline constexpr std::string_view kTrust = "trust";
 inline constexpr std::string_view kAuthority = "authority";

@@ -1,6 +1,7 @@
 #include "service/cluster/services.h"
 
 #include "service/cluster/health/modes.h"
+#include "service/cluster/keyspaces/mode_change.h"
 #include "service/cluster/regions/distances.h"
 #include "service/node/shard/node_shard.h"
 #include "wire/text.h"
@@ -71,6 +72,8 @@ void ClusterServices::add_calls(CallTable& calls) {
     calls.add(kModes, [this](Bytes payload) {
         return answer_modes(access_, surveyor_, std::move(payload));
     });
+    calls.add(kFollows,
+              [this](Bytes payload) { return answer_follows(access_, std::move(payload)); });
     calls.add(kTrust, std::bind_front(&TrustKeeper::answer_report, &trust_));
     calls.add(kAuthority, std::bind_front(&TrustKeeper::answer_authority, &trust_));
     calls.add(kReport, [this](const Bytes&) { return answer_report(); });

@@ -44,7 +44,9 @@ def test_list_has_the_modes_and_describe_one_sentence_with_the_settings(three):
 @pytest.mark.parametrize(
     "words, why",
     [
-        ("set cart --mode cp", "chosen when a keyspace is created"),
+        ("set cart --mode cp", "to or from the mode ap"),
+        ("set clicks --mode ap", "to or from the mode ap"),
+        ("set clicks --mode cp --lag-max 2s", "for the mode async"),
         ("set cart --consistency quick", "'quick' is no word"),
         ("set cart --consistency own", "connection or a request"),
         ("set cart --consistency n=2", "--copies"),

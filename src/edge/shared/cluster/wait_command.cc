@@ -89,11 +89,12 @@ void CopyCount::update(Target& target) {
     const Replication::Report* report = client_.gateway.replication.fresh(target.group);
     if (!report) return;
     const execute::Copies& copies = report->copies;
-    target.disks = std::max(target.disks, copies.promised);
+    auto& terms = client_.consistency.weak_writes().async_terms;
+    // The promise of another mode does not cover what was written in the mode `async`.
+    target.disks = std::max(target.disks, terms.contains(target.group) ? 1 : copies.promised);
     if (!target.index && report->asked >= began_) target.index = report->evidence.index;
     if (!target.index) return;
     // A new leader may have given the number of an uncommitted entry to another one.
-    auto& terms = client_.consistency.weak_writes().async_terms;
     const auto written = terms.find(target.group);
     if (written != terms.end() && written->second != report->evidence.term) {
         if (written->second > report->evidence.term) return;

@@ -13,6 +13,7 @@
 #include "core/site/phase.h"
 #include "core/store/fence.h"
 #include "service/cluster/health/modes.h"
+#include "service/cluster/keyspaces/mode_change.h"
 #include "service/cluster/membership/copies.h"
 #include "wire/errors/kinds.h"
 
@@ -108,10 +109,31 @@ dial::Terms terms_of(const KeyspaceChange& change, dial::Terms terms) {
     return terms;
 }
 
+// Returns the settings in another mode, without the terms that do not fit it.
+Result<catalogue::Settings> in_mode(const Catalogue& now, const catalogue::Keyspace& k,
+                                    dial::Mode mode) {
+    catalogue::Settings settings = k.settings;
+    if ((settings.mode == dial::Mode::Ap) != (mode == dial::Mode::Ap))
+        return fail(Errc::InvalidArgument,
+                    "a keyspace cannot change to or from the mode ap, which stores its keys "
+                    "differently. Create another one with asterias keyspace create NAME --mode "
+                    "MODE, and copy the keys");
+    if (now.level < kv::Level::Histories)
+        return fail(Errc::Conflict,
+                    "this cluster was upgraded, and the earlier version cannot change the mode of "
+                    "a keyspace. Run asterias upgrade finalize first");
+    settings.mode = mode;
+    if (mode != dial::Mode::Sync) settings.terms.excused.clear();
+    if (mode != dial::Mode::Async || settings.terms.lag_ms == 0)
+        settings.terms.lag_ms = dial::kUsualLagMs;
+    return settings;
+}
+
 // Returns the catalogue with the settings given in `change`. Other settings keep their values.
 Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now) {
     const catalogue::Keyspace* there = TRY(owner_named(now, change.name));
     catalogue::Settings settings = there->settings;
+    if (change.mode) settings = TRY(in_mode(now, *there, *change.mode));
     if (change.bytes_max) settings.bytes_max = *change.bytes_max;
     if (!settings.bytes_max) settings.evict = false;
     if (change.evict) settings.evict = *change.evict;
@@ -249,7 +271,7 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
     wish.members = catalogue::choose(now, nodes, wish.copies, change.name);
     Catalogue next = TRY(catalogue::with(now, wish));
     in(next, next.find(change.name)->id).settings.terms = terms_of(change, {});
-    TRY(set_mode(next, change.name, change.mode, nodes));
+    TRY(set_mode(next, change.name, change.mode.value_or(dial::Mode::Cp), nodes));
     if (kv::is_bulk(facet))
         next = with_bulk_groups(std::move(next), kv::kind_of(facet), access_.births(now));
     // Leases need an era (the epoch of fencing tokens), so start the first one if there is none.
@@ -344,13 +366,16 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChang
             log_.warn("keyspace " + change.name + ": a drop with --break-object-locks will " +
                       plan.steps.back());
     }
-    const auto next =
-        CO_TRY(co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
-            TRY(site::expect_primary(now));
-            Catalogue changed = TRY(wished(change, now));
-            if (!change.partitions) return changed;
-            return with_partitions(changed, change.name, *change.partitions);
-        }));
+    const auto wish = [&](const Catalogue& now) -> Result<Catalogue> {
+        TRY(site::expect_primary(now));
+        Catalogue changed = TRY(wished(change, now));
+        if (!change.partitions) return changed;
+        return with_partitions(changed, change.name, *change.partitions);
+    };
+    auto storing = change.what == KeyspaceChange::What::Set && change.mode
+                       ? change_mode(access_, change.name, wish)
+                       : access_.change_catalogue(wish);
+    const auto next = CO_TRY(co_await std::move(storing));
     const auto* made = next.find(change.name);
     // An older version may have dropped the first keyspace of a unit, such as @files, and kept the
     // others. One of those then stands for the unit.

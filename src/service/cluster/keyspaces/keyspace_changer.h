@@ -30,7 +30,7 @@ struct KeyspaceChange {
     bool auto_copies = false;              // let the replica count follow the node count again
     std::string restore{};                 // Create: the label of a restore to wait for
     std::optional<uint32_t> partitions{};  // Create and Set: 0 means `auto`
-    dial::Mode mode = dial::Mode::Cp;      // only for Create
+    std::optional<dial::Mode> mode{};      // Create and Set
     // Create and Set change only the fields given in `usual`. `forgets_choice` resets the others.
     dial::Choice usual{};
     bool forgets_choice = false;

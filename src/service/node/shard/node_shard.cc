@@ -300,8 +300,10 @@ void NodeShard::on_catalogue(bool newer) {
         const catalogue::Catalogue& known = *catalogue_.known();
         rings_.set_catalogue(known);
         router_.set_catalogue(routes_of(known), members_of(context_.identity.founding, known));
-        for (const auto& [group, replica] : replicas_.all())
+        for (const auto& [group, replica] : replicas_.all()) {
+            replica->follow_mode();
             if (const NodeId leader = replica->leader()) router_.on_leader(group, leader);
+        }
         replicas_.rouse_all();
         feed_.follow_catalogue();
         stream_->follow_catalogue();

@@ -66,9 +66,11 @@ public:
     bool leading = false;
     Term term_seen;
     uint64_t unsynced_bytes = 0;  // of its entries in the journal
-    // As the catalogue had them at the last tick.
+    // As this shard's catalogue has them.
     dial::Mode mode = dial::Mode::Cp;
     dial::Terms terms;
+    // The bound on the lag is 0 while the mode changes (service/cluster/keyspaces/mode_change.h).
+    bool answers_alone() const { return mode == dial::Mode::Async && terms.lag_ms > 0; }
 
 private:
     const std::function<void()> halted_;

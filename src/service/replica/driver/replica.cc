@@ -81,6 +81,7 @@ void Replica::ask_position(Instant asked, LogIndex own) {
 }
 
 void Replica::follow_mode() {
+    if (group_->stopped()) return;
     catalogue::Settings settings = group_->parts.host.settings(group_->id());
     // A standby acknowledges nothing to clients, so it goes on without any one of its nodes.
     if (settings.mode == dial::Mode::Sync)
@@ -92,9 +93,12 @@ void Replica::follow_mode() {
         }
     if (settings.mode == group_->mode && settings.terms == group_->terms) return;
     // A keyspace that has left the catalogue keeps its mode until its replicas are deleted.
-    if (settings.mode != dial::Mode::Cp) group_->mode = settings.mode;
+    if (const auto known = group_->parts.host.known_catalogue();
+        settings.mode != dial::Mode::Cp || (known && known->of(group_->id())))
+        group_->mode = settings.mode;
     group_->terms = std::move(settings.terms);
-    if (group_->mode == dial::Mode::Sync) group_->core->require_all_but(group_->terms.excused);
+    group_->core->require_all_but(
+        group_->mode == dial::Mode::Sync ? std::optional(group_->terms.excused) : std::nullopt);
 }
 
 void Replica::receive_feed(NodeId node, const Origin& from, feed::Message message) {
@@ -218,8 +222,10 @@ void Replica::run() {
     applier_->apply_committed();
     if (group_->parts.bulk_window) stored_log_->acknowledge();
     drain();
-    if (group_->mode == dial::Mode::Async && !group_->stopped() && group_->leading)
-        failovers_.on_lead(applier_->applied().commit_time);
+    // An election in another mode has lost nothing, even if the mode becomes `async` later.
+    if (!group_->stopped() && group_->leading)
+        failovers_.on_lead(group_->mode == dial::Mode::Async ? applier_->applied().commit_time
+                                                             : HybridTime());
     if (!new_copies_->holds_writers() && !pause_->holds_writers()) evaluator_->evaluate_queue();
     drain();
     evaluator_->share_window();

@@ -153,6 +153,8 @@ public:
     // A reader outside the replica has found its state unreadable.
     void note_damage(const Error& error);
     ValueMender& values() { return *mender_; }
+    // Takes the mode from the host's catalogue now, and not only at the next tick.
+    void follow_mode();
     // Every 20 ms: time for the core, writes that the engine refused, expiry.
     void tick();
     // After a tick: the replica needs neither tick() nor on_persisted() for so long, unless it
@@ -189,7 +191,6 @@ private:
     Result<void> begin(journal::RecoveredGroup recovered);
     port::Task<Result<void>> adopt_log(const std::vector<wire::Entry>& entries,
                                        const port::Scope& scope);
-    void follow_mode();
     void ask_position(Instant asked, LogIndex own);
     void drain();
     void note_role(const raft::RoleChange& change);

@@ -98,7 +98,8 @@ bool Answers::answer_alone() {
     bool has_answered = false;
     LogIndex through = group_.core->commit();
     const bool is_within_lag =
-        lag() <= milliseconds(group_.terms.lag_ms) || MUTANT(replica_async_lag_unbounded);
+        group_.answers_alone() &&
+        (lag() <= milliseconds(group_.terms.lag_ms) || MUTANT(replica_async_lag_unbounded));
     for (Proposed& p : proposed_) {
         if (!p.answered && (!is_within_lag || p.needs_quorum || p.index > group_.core->durable()))
             break;
@@ -144,6 +145,8 @@ void Answers::answer_committed(LogIndex applied) {
         held_replies_ -= proposed_.front().reply_bytes;
         proposed_.pop_front();
     }
+    if (!waiting_for_disk_.empty() && !group_.answers_alone())
+        waiting_for_commit_.merge(waiting_for_disk_);
     while (!waiting_for_commit_.empty() && waiting_for_commit_.begin()->first <= commit) {
         auto node = waiting_for_commit_.extract(waiting_for_commit_.begin());
         held_replies_ -= node.mapped().reply.content_bytes();

@@ -315,6 +315,9 @@ void Evaluator::log_reply(const Incoming& request, kv::Reply&& reply, Round& rou
     g.stands_on = round.index;
     const bool overtaken = request.sequence && request.lane;
     round.has_overtaken |= overtaken;
+    // A gateway may have sent a step or a fencing token before the mode became `async`.
+    if (group_.mode == dial::Mode::Async)
+        round.needs_quorum |= request.command->is_step() || !request.command->fence.empty();
     round.needs_quorum |= request.command->for_group();
     if (request.sequence) {
         g.highest = std::max(g.highest, request.sequence);
@@ -337,7 +340,7 @@ void Evaluator::conclude(Round& round) {
     last_reads_ = round.reads.size();
     last_writes_ = round.writes.size();
     last_effects_ = round.effects.writes.size();
-    if (group_.mode == dial::Mode::Async)
+    if (group_.answers_alone())
         for (PendingRead& read : std::exchange(round.reads, {})) {
             if (!read.needs_quorum) round.read_bytes -= read.reply.content_bytes();
             read.needs_quorum ? round.reads.push_back(std::move(read))

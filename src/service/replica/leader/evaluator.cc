@@ -591,7 +591,7 @@ void Evaluator::hold_read(const Incoming& request, kv::Reply&& reply, LogIndex d
     queue_.gateway(request).stands_on = depends_on;
     round.read_bytes += reply.content_bytes();
     round.reads.emplace_back(request.origin, std::max(depends_on, round.commit), std::move(reply),
-                             request.command->for_group());
+                             request.command->for_group() || request.command->is_step());
 }
 
 kv::Context Evaluator::context_of(const Incoming& request, const Round& round) const {

@@ -33,7 +33,8 @@ public:
     void on_offer(Term term) { offered_in_ = term; }
     void on_role(const raft::RoleChange& change, const std::vector<Acknowledged>& uncommitted);
     void on_committed(const wire::Entry& entry);
-    // This replica leads. The last entry that it has applied has this label.
+    // This replica leads. The last entry that it has applied has this label. Without a label, no
+    // failover is reported for this term.
     void on_lead(HybridTime last_label);
     const std::optional<Failover>& last() const { return last_; }
 
