@@ -35,18 +35,22 @@ await claim("a node that is cut off or frozen serves nothing, and no write is lo
   await see("No acknowledged write was lost");
 });
 
-await claim("a dialog adds any fault, and one button heals them all", async () => {
-  await page.goto(places.dev);
-  await press("Add a fault");
-  await page.getByLabel("Amount").fill("soon");
-  await press("Inject");
-  await see("such as 100ms, not 'soon'");
-  await page.getByLabel("Amount").fill("20ms");
-  await press("Inject");
-  await see("delay 20ms: links 1–2, 1–3", card("Break it"));
-  await press("Heal all");
-  await see("You healed all nodes");
-});
+await claim(
+  "a dialog adds any fault, and one button heals them all",
+  async () => {
+    await page.goto(places.dev);
+    await press("Add a fault");
+    await page.getByLabel("Amount").fill("soon");
+    await press("Inject");
+    await see("such as 100ms, not 'soon'");
+    await page.getByLabel("Amount").fill("20ms");
+    await press("Inject");
+    await see("delay 20ms: links 1–2, 1–3", card("Break it"));
+    await press("Heal all");
+    await see("You healed all nodes");
+  },
+  /status of 400/,
+);
 
 await claim("the page outlives all nodes, and gives no verdict that it cannot check", async () => {
   await page.goto(places.dev);
