@@ -144,10 +144,16 @@ def test_a_wrong_fault_is_refused_with_the_way_out(dev: Dev) -> None:
         assert_ended(Dev(port, []).tries("cut", 1), UNREACHABLE, "Only a cluster of asterias dev")
 
 
+def test_a_running_cluster_cannot_be_given_a_file_of_faults(dev: Dev) -> None:
+    done = run("config", "set", "cut-links-file", "faults", "--node-address", dev.nodes[0]["http"])
+    assert_ended(done, USAGE, "a setting of one machine")
+
+
 def test_wrong_regions_are_refused_before_anything_starts(tmp_path: pathlib.Path) -> None:
     for line, text in {
         "--regions eu,1": "'1' cannot name a region",
         "--regions eu,all": "'all' cannot name a region",
+        "--regions eU": "lower-case letters",
         "--regions eu,eu": "more than once",
         "--regions a,b,c,d,e,f": "at most 5",
         "--regions eu,us --nodes 1": "Raise --nodes to at least 2",

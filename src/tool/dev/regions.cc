@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "base/units/units.h"
 #include "tool/dev/limits.def"
@@ -13,12 +14,12 @@ Result<Regions> Regions::parse(const std::string& names, const std::string& dist
     constexpr size_t kNameBytesMax = 32;
     Regions regions;
     for (const std::string_view name : wire::split(names, ",")) {
-        if (!wire::is_word_with(name, "-") || name[0] < 'A' || name.size() > kNameBytesMax ||
-            name == "all")
+        if (!wire::is_word_with(name, "-") || name[0] < 'a' || name != lower_case(name) ||
+            name.size() > kNameBytesMax || name == "all")
             return fail(Errc::InvalidArgument,
                         "--regions: '" + std::string(name) +
                             "' cannot name a region. A name begins with a letter, has up to 32 "
-                            "letters, digits and hyphens, and is not 'all'");
+                            "lower-case letters, digits and hyphens, and is not 'all'");
         if (std::ranges::count(regions.names_, name) > 0)
             return fail(Errc::InvalidArgument,
                         "--regions: '" + std::string(name) + "' is given more than once");

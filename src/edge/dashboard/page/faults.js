@@ -7,7 +7,7 @@ import { actions, button, card, dialog, facts, field, input, notice, select } fr
 import { live } from "./stream.js";
 
 const SLOTS = 80;
-// A larger cluster has too many links for a button each.
+// A larger cluster has too many links for a button each, so only its cut links get one.
 const LINKED_NODES_MAX = 7;
 
 // One mark for each quarter of a second: "+" if a write was acknowledged, else "-".
@@ -146,6 +146,7 @@ export function faultsCard() {
   const { nodes, checker, faults } = live.dev;
   const leader = live.sample.keyspaces.find((k) => k.name === "default")?.leader;
   const killable = nodes.some(({ node, process }) => node === leader && process !== "ended");
+  const links = pairsOf(nodes).filter((pair) => nodes.length <= LINKED_NODES_MAX || isCut(...pair));
   const running = checker.state === "running";
   return card(
     "Break it",
@@ -163,9 +164,7 @@ export function faultsCard() {
     h(
       "ul.faults",
       nodes.map(nodeRow),
-      nodes.length > 1 &&
-        nodes.length <= LINKED_NODES_MAX &&
-        h("li.links", h("b", "Links"), actions(pairsOf(nodes).map(linkButton))),
+      links.length > 0 && h("li.links", h("b", "Links"), actions(links.map(linkButton))),
       h(
         "li.links",
         h("b", "Faults"),
