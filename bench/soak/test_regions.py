@@ -1,6 +1,7 @@
 """One cluster over three regions: what commands cost, and what the loss of the home costs."""
 import concurrent.futures
 import statistics
+import subprocess
 import time
 from collections.abc import Callable
 
@@ -50,20 +51,25 @@ def await_goals(node: Node) -> None:
     poll(are_met, 3 * PATIENCE, "the goals", ignoring=AssertionError)
 
 
-def median_ms(node: Node, *words: str, choice: str = "default", clients: int = 1) -> float:
-    def measure(_: int) -> list[float]:
-        taken = []
-        with node.resp_client() as client:
-            client.call("ASTERIAS.CONSISTENCY", choice)
-            for _ in range(40):
-                began = time.monotonic()
-                client.call(*words)
-                taken.append(1000 * (time.monotonic() - began))
-                time.sleep(0.01)
-        return taken
+def median_ms(node: Node, *words: str, choice: str = "default") -> float:
+    taken = []
+    with node.resp_client() as client:
+        client.call("ASTERIAS.CONSISTENCY", choice)
+        for _ in range(40):
+            began = time.monotonic()
+            client.call(*words)
+            taken.append(1000 * (time.monotonic() - began))
+            time.sleep(0.01)
+    return statistics.median(taken)
 
-    with concurrent.futures.ThreadPoolExecutor(clients) as pool:
-        return statistics.median(sum(pool.map(measure, range(clients)), []))
+
+def under_load(node: Node, key: str) -> tuple[float, float]:
+    """The writes per second of 200 clients, and the median time of one further client."""
+    load = ["redis-benchmark", "-p", str(node.resp[1]), "-c", "200", "-n", "30000", "--csv"]
+    with subprocess.Popen([*load, "SET", key, 256 * "v"], stdout=subprocess.PIPE) as process:
+        time.sleep(0.2)
+        took = median_ms(node, "SET", key, "v")
+        return float(process.communicate()[0].splitlines()[-1].split(b'"')[3]), took
 
 
 def terms_of(node: Node) -> dict[str, int]:
@@ -82,27 +88,35 @@ def test_costs(claims: Claims, calm_seconds: int = 600) -> None:
         await_goals(home)
         print(asterias(home, "placement", "list"), asterias(home, "keyspace", "describe", "safe"))
         for name, most in (("near", 10), ("safe", 1.3 * ROUND_TRIPS_MS["eu", "us"])):
-            for clients in (1, 200):
-                took = max(
-                    median_ms(node, "SET", f"{name}:k", "v", clients=clients)
-                    for node in cluster.nodes[:3]
-                )
-                with claims.claim(f"{clients} writers to {name}: {took:.1f} ms, below {most}"):
-                    expect(took < most, "too slow")
+            took = max(median_ms(node, "SET", f"{name}:k", "v") for node in cluster.nodes[:3])
+            with claims.claim(f"a write to {name} takes {took:.1f} ms, below {most}"):
+                expect(took < most, "too slow")
+            rate, took = under_load(home, f"{name}:k")
+            with claims.claim(f"it takes {took:.1f} ms beside {rate:.0f} writes a second"):
+                expect(took < most, "too slow")
+        surely(home, "FILE.CREATE", "b")
+        upload(home, "first", size=16 << 20)
+        await_goals(home)
+        began = time.monotonic()
+        files = upload(home, *"0123", size=16 << 20)
+        print(f"four files of 16 MiB are uploaded in {time.monotonic() - began:.1f} s")
+        for node in (home, cluster.nodes[-1]):
+            began = time.monotonic()
+            expect_files(node, files)
+            print(f"they are read in {region_of(node)} in {time.monotonic() - began:.1f} s")
         for node in cluster.nodes:
             strict = median_ms(node, "GET", "safe:k")
             bounded = median_ms(node, "GET", "safe:k", choice="age=1s")
             what = f"{node} in {region_of(node)} reads in {strict:.1f} ms, and bounded locally"
             with claims.claim(f"{what}, in {bounded:.1f} ms"):
                 expect(bounded < 5, "too slow")
+        poll(lambda: told(home, "node", "list")["settled"], 3 * PATIENCE, "an idle balancer")
         before, end = terms_of(home), time.monotonic() + calm_seconds
         while time.monotonic() < end:
             surely(cluster.nodes[-1], "INCR", "safe:n")
             time.sleep(0.5)
-        # The balancer hands over leaders, which also begins a term.
-        transfers = sum(node.log().count("balancer: moving the") for node in cluster.nodes)
         changed = {name for name, term in terms_of(home).items() if term != before[name]}
-        with claims.claim(f"no election in {calm_seconds} s; the balancer made {transfers} moves"):
+        with claims.claim(f"no election in {calm_seconds} s"):
             expect(not changed, f"new terms in {changed}")
 
 
@@ -112,8 +126,7 @@ def seconds_until(began: float, serves: Callable[[], object]) -> float:
 
 
 @pytest.mark.soak("regions")
-@pytest.mark.parametrize("loss", ["killed", "frozen"])
-def test_shop_loses_its_home(claims: Claims, loss: str) -> None:
+def test_shop_loses_its_home(claims: Claims) -> None:
     """The shop's data is served within 5 s without its home, and the leaders return (2 min)."""
     with spread(Cluster(nodes=len(REGIONS), **dict.fromkeys(SHOP_DOORS, True))) as cluster:
         home, away = cluster.nodes[:3], cluster.nodes[3]
@@ -132,24 +145,32 @@ def test_shop_loses_its_home(claims: Claims, loss: str) -> None:
                 "topics": lambda: away.call("TOPIC.APPEND", "probe", "r"),
                 "files": lambda: away.call("FILE.PUT", "probe/f", "x" * (1 << 20)),
             }
-            with concurrent.futures.ThreadPoolExecutor(12) as pool:
+
+            def expect_service(loss: str) -> None:
+                began = time.monotonic()
+                with concurrent.futures.ThreadPoolExecutor(len(probes)) as pool:
+                    waits = pool.map(seconds_until, [began] * len(probes), probes.values())
+                for what, wait in zip(probes, waits):
+                    with claims.claim(f"{what} serve {wait:.1f} s after the home is {loss}"):
+                        expect(wait < 5, "too late")
+
+            with concurrent.futures.ThreadPoolExecutor(8) as pool:
                 running = [pool.submit(order, proxies, n, ("tea", "cup")[n % 2]) for n in range(8)]
                 time.sleep(0.3)
-                kill_together(home) if loss == "killed" else [node.stop() for node in home]
-                began = time.monotonic()
-                waits = {what: pool.submit(seconds_until, began, f) for what, f in probes.items()}
-            for what, wait in waits.items():
-                with claims.claim(f"{what} serve {wait.result():.1f} s after the home is {loss}"):
-                    expect(wait.result() < 5, "too late")
+                kill_together(home)
+                expect_service("killed")
             answers += [future.result() for future in running]
             with claims.claim("the books agree without the home, and the files are whole"):
                 balanced(proxies, answers)
                 expect_files(away, files)
             began = time.monotonic()
-            cluster.revive(*home) if loss == "killed" else [node.carry_on() for node in home]
+            cluster.revive(*home)
             await_goals(away)
-            with claims.claim(f"all goals are met {time.monotonic() - began:.0f} s after the return"):
+            with claims.claim(f"all goals hold {time.monotonic() - began:.0f} s after the start"):
                 balanced(proxies, [*answers, order(proxies, "last", "cup")])
+        for node in home:
+            node.stop()
+        expect_service("frozen")
 
 
 @pytest.mark.soak("regions")

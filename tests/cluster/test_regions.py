@@ -51,6 +51,10 @@ def test_all_data_survives_its_home_and_the_leaders_return(start_cluster):
     home, away = cluster.nodes[:3], cluster.nodes[3]
     asterias(away, "placement", "set", "--home", "eu", "--survive", "region")
     surely(away, "SET", "k", "v")
+    cluster.keyspace("create", "cart", "--mode", "ap")
+    carts = [f"cart:{number}" for number in range(100)]
+    for key in carts:
+        surely(away, "SET", key, "v")
     surely(away, "QUEUE.CREATE", "q")
     surely(away, "QUEUE.PUT", "q", "message")
     asterias(away, "topic", "create", "t")
@@ -65,6 +69,7 @@ def test_all_data_survives_its_home_and_the_leaders_return(start_cluster):
 
     kill_together(home)
     assert surely(away, "GETSET", "k", "w") == b"v"
+    assert [surely(away, "GET", key) for key in carts] == [b"v"] * len(carts)
     assert b"message" in repr(surely(away, "QUEUE.TAKE", "q")).encode()
     poll(lambda: "record" in asterias(away, "topic", "read", "t"), PATIENCE, "the record",
          ignoring=AssertionError)

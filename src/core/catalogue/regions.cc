@@ -89,6 +89,14 @@ Result<std::string> region_in(std::string_view text) {
     return labels.empty() ? "" : labels.front();
 }
 
+std::string ring_zone_of(const Member& member) {
+    return member.region.empty() ? member.zone : member.region + " " + member.zone;
+}
+
+std::string_view region_of_ring_zone(std::string_view zone) {
+    return zone.contains(' ') ? zone.substr(0, zone.find(' ')) : std::string_view();
+}
+
 std::set<std::string> regions_of(const Catalogue& catalogue) {
     std::set<std::string> regions;
     for (const Member& member : catalogue.nodes)

@@ -20,6 +20,12 @@ inline constexpr std::string_view kSqlGoal = "@sql";
 Result<std::vector<std::string>> labels_in(std::string_view text);
 Result<std::string> region_in(std::string_view text);
 
+// Returns the value of RingCopy::zone for a new copy on this node. A space, which no zone contains,
+// separates the region from the zone.
+std::string ring_zone_of(const Member& member);
+// Returns the region in such a value, or an empty text.
+std::string_view region_of_ring_zone(std::string_view zone);
+
 // The regions that have an active node.
 std::set<std::string> regions_of(const Catalogue& catalogue);
 // Returns the name under which the goal of this keyspace or partition is stored.

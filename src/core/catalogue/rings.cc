@@ -19,8 +19,8 @@ bool is_in_present(const RingCopy& copy) {
 }
 
 void add_copy(Catalogue& catalogue, Ring& ring, Birth birth, Standing standing) {
-    ring.copies.push_back(
-        {catalogue.next, birth.node, birth.life, catalogue.find(birth.node)->zone, standing});
+    ring.copies.push_back({catalogue.next, birth.node, birth.life,
+                           ring_zone_of(*catalogue.find(birth.node)), standing});
     catalogue.next = KeyspaceId(catalogue.next.value + 1);
 }
 

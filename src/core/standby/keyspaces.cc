@@ -39,7 +39,7 @@ RingCopy placed_copy(const Catalogue& own, const Keyspace& k, const RingCopy& wa
                           std::ranges::count(k.ring.copies, m.node, &RingCopy::node));
     };
     const catalogue::Member& home = *std::ranges::min_element(own.nodes, {}, rank);
-    return {wanted.id, home.node, static_cast<uint32_t>(home.life), home.zone};
+    return {wanted.id, home.node, static_cast<uint32_t>(home.life), ring_zone_of(home)};
 }
 
 // Each copy of the primary gets one here. A second one on a node has Left, so it hands its keys

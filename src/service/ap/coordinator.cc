@@ -4,6 +4,7 @@
 #include <set>
 
 #include "core/catalogue/pause.h"
+#include "core/catalogue/regions.h"
 #include "core/site/phase.h"
 #include "core/store/evaluation.h"
 #include "core/store/span.h"
@@ -409,7 +410,7 @@ void Coordinator::set_catalogue(const catalogue::Catalogue& catalogue) {
                                      ? before->placement
                                      : std::make_shared<const Placement>(k.ring);
         views[k.id] = std::make_shared<const View>(
-            View{std::move(placement), k.settings.terms, self_, own ? own->zone : "",
+            View{std::move(placement), k.settings.terms, self_, own ? ring_zone_of(*own) : "",
                  catalogue.generation, k.state == catalogue::State::Closing,
                  !site::takes_writes(site::phase_of(catalogue))});
     }

@@ -1,5 +1,7 @@
 #include "service/ap/placement.h"
 
+#include "core/catalogue/regions.h"
+
 namespace asterias::ap {
 namespace {
 
@@ -46,7 +48,11 @@ const Copies& Placement::Side::owners(size_t segment) const {
     Copies left = walk(segment, has_zones ? copies.size() : count);
     while (owners.size() < count && !left.empty()) {
         const auto next = std::ranges::min_element(left, {}, [&owners](const RingCopy* copy) {
-            return std::ranges::count(owners, copy->zone, &RingCopy::zone);
+            const auto region = [](const RingCopy* one) {
+                return catalogue::region_of_ring_zone(one->zone);
+            };
+            return std::pair(std::ranges::count(owners, region(copy), region),
+                             std::ranges::count(owners, copy->zone, &RingCopy::zone));
         });
         owners.push_back(*next);
         left.erase(next);

@@ -1,6 +1,7 @@
 #include "service/ap/quorums.h"
 
 #include "base/mutant.h"
+#include "core/catalogue/regions.h"
 #include "facet/ap/rules.h"
 #include "wire/errors/kinds.h"
 
@@ -143,7 +144,10 @@ Quorums::Route Quorums::route_of(const Turn& turn) const {
         return links_.can_reach(copy) && !is_among(turn.passed_over, copy);
     };
     const auto distance = [&view](const RingCopy* copy) {
-        return copy->node == view.self ? 0 : copy->zone == view.zone ? 1 : 2;
+        using catalogue::region_of_ring_zone;
+        if (copy->node == view.self) return 0;
+        if (copy->zone == view.zone) return 1;
+        return region_of_ring_zone(copy->zone) == region_of_ring_zone(view.zone) ? 2 : 3;
     };
     Route route{placement.owners(segment), {}};
     const size_t all_owners = route.owners.size();
@@ -152,7 +156,7 @@ Quorums::Route Quorums::route_of(const Turn& turn) const {
     const auto majority = static_cast<uint8_t>(copies / 2 + 1);
     route.reads = std::min<size_t>(turn.choice.reads.value_or(majority), copies);
     route.writes = std::min<size_t>(turn.choice.writes.value_or(majority), copies);
-    for (const int wanted : {0, 1, 2})
+    for (const int wanted : {0, 1, 2, 3})
         for (const RingCopy* owner : route.owners)
             if (distance(owner) == wanted && is_up(owner)) route.targets.push_back(owner);
     route.owners_up = route.targets.size();

@@ -105,6 +105,10 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
     engines_ =
         std::make_unique<Engines>(*shards_[0], *scopes_[0], options_.directory, std::move(engine));
     options_.follow_election_timeout();
+    // Opening a connection to another region may take as long as an election allows.
+    if (!options_.region.empty())
+        options_.rpc.dial_timeout =
+            std::max(options_.rpc.dial_timeout, options_.election_timeout_min);
     set_disks(options_.disks);
     cluster_->repairs().tune(options_.repair);
     cluster_->diagnoser().add_source([this] { return backups_->findings(); });

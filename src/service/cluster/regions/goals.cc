@@ -9,6 +9,23 @@
 namespace asterias::node {
 namespace {
 
+// A copy of a ring keeps the region that its node had when the copy was made.
+std::string ring_shortfall(const catalogue::Catalogue& known, const placement::Group& group) {
+    const catalogue::Keyspace* keyspace = known.of(group.id);
+    if (!keyspace) return {};
+    for (const catalogue::RingCopy& copy : keyspace->ring.copies) {
+        const catalogue::Member* member = known.find(copy.node);
+        if (!member) continue;
+        const std::string node = "node " + to_string(copy.node);
+        if (!placement::allows(group.goal, member->region, member->tags))
+            return "it has a replica on " + node + ", which is not allowed";
+        if (group.goal.survives == placement::Survival::Region &&
+            catalogue::region_of_ring_zone(copy.zone) != member->region)
+            return "its replica on " + node + " is older than that node's region";
+    }
+    return {};
+}
+
 std::string advice_for(const ClusterView& seen, const placement::Group& group,
                        const BalanceOptions& options) {
     const placement::View& view = seen.view;
@@ -16,6 +33,9 @@ std::string advice_for(const ClusterView& seen, const placement::Group& group,
         !why.empty())
         return "The goal cannot be met, because " + why + ".";
     if (!options.repairs()) return "No replica moves until asterias config set balance on.";
+    if (!ring_shortfall(*seen.catalogue, group).empty())
+        return "A replica of the mode ap leaves a node that is not allowed by itself. To renew an "
+               "old one, run asterias node drain for its node, and then asterias node cancel.";
     if (group.changing) return "Nothing to do: asterias node list shows the progress.";
     for (const placement::Node& node : view.nodes) {
         const bool is_needed =
@@ -32,16 +52,6 @@ std::string advice_for(const ClusterView& seen, const placement::Group& group,
                group.name + " --copies auto.";
     return "Nothing to do: the balancer moves its replicas and its leader next. After a transfer "
            "by hand, it leaves the leaders alone for 15 minutes.";
-}
-
-std::string ring_shortfall(const catalogue::Catalogue& known, const placement::Group& group) {
-    if (const catalogue::Keyspace* keyspace = known.of(group.id))
-        for (const catalogue::RingCopy& copy : keyspace->ring.copies)
-            if (const catalogue::Member* member = known.find(copy.node);
-                member && !placement::allows(group.goal, member->region, member->tags))
-                return "it has a replica on node " + to_string(copy.node) +
-                       ", which is not allowed";
-    return {};
 }
 
 struct Verdict {
