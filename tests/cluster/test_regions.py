@@ -70,6 +70,7 @@ def test_all_data_survives_its_home_and_the_leaders_return(start_cluster):
     kill_together(home)
     assert surely(away, "GETSET", "k", "w") == b"v"
     assert [surely(away, "GET", key) for key in carts] == [b"v"] * len(carts)
+    assert len(surely(away, "KEYS", "cart:*")) == len(carts)
     assert b"message" in repr(surely(away, "QUEUE.TAKE", "q")).encode()
     poll(lambda: "record" in asterias(away, "topic", "read", "t"), PATIENCE, "the record",
          ignoring=AssertionError)

@@ -365,7 +365,16 @@ port::Task<Reply> run_on_all_keys(Links& links, ViewPtr view, kv::Command comman
     while (!links.is_closed() && links.now() < deadline) {
         Copies copies = placement.present();
         std::erase_if(copies, [&links](const RingCopy* copy) { return !links.can_reach(copy); });
-        if (members - copies.size() >= owners) co_return Reply::error(kKeysAway);
+        // The owners of a key lie in several zones or regions, so many nodes of one may be away.
+        const auto has_owner = [&](size_t segment) {
+            return std::ranges::any_of(placement.owners(segment), [&copies](const RingCopy* owner) {
+                return is_among(copies, owner);
+            });
+        };
+        if (members - copies.size() >= owners &&
+            (flushes ||
+             !std::ranges::all_of(std::views::iota(size_t{0}, size_t{kSegments}), has_owner)))
+            co_return Reply::error(kKeysAway);
         if (flushes) {
             for (const RingCopy& copy : placement.ring().copies)
                 if (!is_among(copies, &copy) && links.can_reach(&copy)) copies.push_back(&copy);
