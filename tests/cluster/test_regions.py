@@ -1,6 +1,7 @@
 """Replicas, leaders and fragments follow the goals of their keyspaces over regions."""
 import http.client
 
+from _backup import done, refused, resp
 from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, await_why, told
 from _cluster import Cluster, fetch, kill_together, run
 from _fragments import await_census, expect_files, fragments, upload
@@ -65,6 +66,9 @@ def test_all_data_survives_its_home_and_the_leaders_return(start_cluster):
     placed = places(away, nodes)
     assert {"system", "default", "@queues", "@topics", "@files"} < placed.keys()
     assert all(one == ("eu", ["asia", "eu", "us"]) for one in placed.values()), placed
+    for change in ("set default", "create two"):
+        words = ("keyspace", *change.split(), "--copies", 2)
+        assert "needs three to survive" in asterias(away, *words, code=REFUSED)
     assert "from asia: write" in asterias(away, "keyspace", "describe", "default")
 
     kill_together(home)
@@ -87,7 +91,7 @@ def test_all_data_survives_its_home_and_the_leaders_return(start_cluster):
     expect_files(away, files)
 
 
-def test_confined_data_leaves_other_regions_and_is_not_repaired_there(start_cluster):
+def test_confined_data_leaves_other_regions_and_is_not_repaired_there(start_cluster, tmp_path):
     cluster, nodes = in_regions(start_cluster, "us", "asia", "eu", "eu", "eu")
     first, outside = cluster.nodes[0], cluster.nodes[:2]
     numbers = {node: number for number, node in nodes.items()}
@@ -104,9 +108,16 @@ def test_confined_data_leaves_other_regions_and_is_not_repaired_there(start_clus
     await_goals(first)
     poll(lambda: not fragments(*(node.data for node in outside)), PATIENCE, "no fragment outside")
     add = ("replica", "add", "--keyspace", "@files", "--node", numbers[first])
-    refused = run(*add, "--node-address", "{}:{}".format(*first.http), code=REFUSED)
-    assert "whose goal is --regions eu" in refused.stderr
+    added = run(*add, "--node-address", "{}:{}".format(*first.http), code=REFUSED)
+    assert "whose goal is --regions eu" in added.stderr
     assert "goal" in asterias(first, "keyspace", "set", "vault", "--copies", 5, code=REFUSED)
+    surely(first, "SET", "vault:k", "v")
+    done("backup", tmp_path / "saved", *resp(cluster))
+    copy = ("restore", tmp_path / "saved", "--keyspace", "vault", "--as", "copy")
+    refused(REFUSED, "placement set copy --regions eu", *copy, *resp(cluster))
+    del cluster.nodes[2].options[-4:]
+    cluster.restart(cluster.nodes[2])  # without its region
+    await_goals(first)
 
     await_equal_replicas(first)
     victim = cluster.nodes[4]
@@ -132,6 +143,9 @@ def test_a_goal_that_cannot_be_met_is_refused_or_explained(start_cluster):
         ("@files.2 --home eu", USAGE, "is a part of @files"),
         ("--home mars", REFUSED, "its home mars has 0 active nodes"),
         ("--regions eu,us,mars", REFUSED, "no node is in the region mars"),
+        ("--regions eu us", REFUSED, "us is a region, and no keyspace"),
+        ("Default --regions eu,us", REFUSED, "but one named default"),
+        ("@queue --home eu", USAGE, "Examples are @queues"),
         ("--tags ssd", REFUSED, "allow 0 active nodes"),
         ("--survive region --dry-run", REFUSED, "too few regions"),
     ]:

@@ -57,13 +57,22 @@ admin::Plan plan_of_goal(const catalogue::Catalogue& next, const Arguments& orde
                       (options.empty() ? " without a goal" : " with " + options)}};
     if (order.flag("force") || order.op() == "clear") return plan;
     plan.obstacles = obstacles_to(next, name);
+    if (!next.find(name)) {
+        if (regions_of(next).contains(name))
+            plan.obstacles.push_back(
+                name + " is a region, and no keyspace. Separate several regions by commas");
+        for (const catalogue::Keyspace& keyspace : next.keyspaces)
+            if (lower_case(keyspace.name) == lower_case(name))
+                plan.obstacles.push_back("there is no keyspace " + name + ", but one named " +
+                                         keyspace.name);
+    }
     std::set<std::string> known;
     for (const catalogue::Member& member : next.nodes)
         known.insert(member.region);
     for (const std::string& region : goal_of(next, name).regions)
         if (!known.contains(region)) plan.obstacles.push_back("no node is in the region " + region);
     if (!plan.obstacles.empty())
-        plan.obstacles.back() += ". With --force, the goal is stored, and waits for such nodes";
+        plan.obstacles.back() += ". With --force, the goal is stored anyway";
     return plan;
 }
 

@@ -192,9 +192,7 @@ Result<Catalogue> with_copies(const Catalogue& catalogue, std::string_view name,
                     std::to_string(copies) +
                         " replicas need as many active nodes, and the cluster has " +
                         std::to_string(active) + ". First add nodes: asterias serve --join HOST");
-    if (const placement::Goal goal = goal_of(next, name); copies > nodes_for(next, goal))
-        return fail(Errc::Conflict, "keyspace " + std::string(name) +
-                                        " would miss its goal: " + obstacle_to(next, goal, copies));
+    if (copies > 0) TRY(check_copies(next, name, copies));
     for (Keyspace& k : next.keyspaces) {
         if (k.owner_or_self() != owner) continue;
         k.copies_chosen = copies != 0;

@@ -54,6 +54,10 @@ Result<void> check_goal_name(const Catalogue& catalogue, std::string_view name) 
         return fail(Errc::InvalidArgument, std::string(name) + " is a part of " +
                                                std::string(whole) + ", so give that name instead");
     if (kv::facet_of(name) != kv::Facet::None || catalogue.find(name)) return {};
+    if (name.starts_with('@'))
+        return fail(Errc::InvalidArgument, "there is no built-in keyspace " +
+                                               without_controls(name) +
+                                               ". Examples are @queues, @topics, @files and @sql");
     return check_name(name);
 }
 
@@ -85,7 +89,8 @@ Result<std::vector<std::string>> labels_in(std::string_view text) {
 
 Result<std::string> region_in(std::string_view text) {
     const auto labels = TRY(labels_in(text));
-    if (labels.size() > 1) return fail(Errc::InvalidArgument, "name only one region");
+    if (labels.size() > 1)
+        return fail(Errc::InvalidArgument, "takes one name without spaces, such as eu-west");
     return labels.empty() ? "" : labels.front();
 }
 
@@ -165,6 +170,15 @@ std::string obstacle_to(const Catalogue& catalogue, const Goal& goal, uint32_t c
            ", and the nodes " + (is_zone ? "of " + goal.home : "that may hold them") +
            " are in too few " + place + "s for that. Start nodes with another --" + place +
            ", or leave out --survive";
+}
+
+Result<void> check_copies(const Catalogue& catalogue, std::string_view keyspace, uint32_t copies) {
+    const Goal goal = goal_of(catalogue, keyspace);
+    const bool binds = goal.survives != Survival::Unstated || nodes_for(catalogue, goal) < copies;
+    const std::string why = binds ? obstacle_to(catalogue, goal, copies) : "";
+    if (why.empty()) return {};
+    return fail(Errc::Conflict, "keyspace " + std::string(keyspace) + " would miss its goal " +
+                                    options_of(goal) + ": " + why);
 }
 
 std::vector<std::string> obstacles_to(const Catalogue& catalogue, std::string_view name) {

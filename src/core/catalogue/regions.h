@@ -42,6 +42,8 @@ std::vector<Birth> allowed_for(const Catalogue& catalogue, std::string_view keys
 // Says why the active nodes cannot meet the goal with so many replicas, and names the way out.
 // Returns an empty text if they can.
 std::string obstacle_to(const Catalogue& catalogue, const placement::Goal& goal, uint32_t copies);
+// Checks a number of replicas that an operator has chosen. Errors: Conflict.
+Result<void> check_copies(const Catalogue& catalogue, std::string_view keyspace, uint32_t copies);
 // Returns the obstacles for all keyspaces that would have the goal of this name.
 std::vector<std::string> obstacles_to(const Catalogue& catalogue, std::string_view name);
 

@@ -1,6 +1,7 @@
 // Compares the replicas of a group with its goal, and computes what commands cost.
 #include <algorithm>
 
+#include "base/text.h"
 #include "core/placement/fit.h"
 #include "core/placement/placement.h"
 
@@ -39,7 +40,11 @@ std::string shortfall(const View& view, const Group& group) {
     if (!group.leader) return {};
     for (const Voter& voter : group.voters)
         if (const Node* node = view.find(voter.node); node && !group.allows(*node))
-            return "it has a replica on node " + to_string(voter.node) + ", which is not allowed";
+            return "it has a replica on node " + to_string(voter.node) +
+                   ", which is not allowed (its region: " +
+                   (node->region.empty() ? "none" : node->region) +
+                   "; its tags: " + (node->tags.empty() ? "none" : join_text(node->tags, ",")) +
+                   ")";
     if (goal.survives != Survival::Unstated)
         if (const auto place = fatal_place(view, group))
             return "it would stop if the " + std::string(word_of(goal.survives)) + " " + *place +

@@ -122,6 +122,13 @@ Result<json::Value> BackupCluster::ask_about_pause(const char* method, const std
     return json::parse(Bytes::copy(answer.body));
 }
 
+Result<json::Value> BackupCluster::placement() {
+    const HttpAnswer answer = TRY(ask_http("GET", "/v1/placement"));
+    if (answer.code == 404 || answer.code == 401 || answer.code == 403) return json::Value();
+    if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
+    return json::parse(Bytes::copy(answer.body));
+}
+
 Result<uint64_t> BackupCluster::level() { return TRY(get("/v1/upgrade")).number("level"); }
 
 Result<uint64_t> BackupCluster::begin_era(uint64_t after, const std::string& keyspace) {

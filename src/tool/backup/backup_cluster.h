@@ -81,6 +81,8 @@ public:
     Result<uint64_t> level();
     // Returns null if the node lacks the route /v1/pause.
     Result<json::Value> ask_about_pause(const char* method, const std::string& query);
+    // Returns the reply of /v1/placement, or null if the node or the user has none.
+    Result<json::Value> placement();
 
     struct Slice {
         std::string next;  // the next cursor, or empty at the end

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "base/units/units.h"
 #include "wire/text.h"
@@ -70,7 +71,7 @@ Result<std::set<size_t>> Faults::nodes_named(const std::string& name,
     const Regions& regions = cluster_.regions();
     std::set<size_t> found;
     for (std::string_view rest = text; found.empty() || !rest.empty();) {
-        const std::string word(wire::take_until(rest, ','));
+        const std::string word = lower_case(wire::take_until(rest, ','));
         bool is_known = false;
         for (size_t i = 0; i < nodes_.size() && !word.empty(); ++i)
             if (word == "all" || word == std::to_string(number(i)) ||

@@ -34,6 +34,7 @@ public:
         for (const LiveKeyspace& live : all)
             others_[live.settings.name] = live;
         TRY(check_site());
+        if (job_.options.is_renamed()) TRY(check_confinement());
         uint64_t items = 0;
         for (Part& part : parts_) {
             TRY(job_.source.check_present(*part.saved));
@@ -71,6 +72,29 @@ private:
         return fail(Errc::Conflict,
                     "this site takes no writes, because it is a standby or is handing over to one. "
                     "Restore into the primary, or into a new cluster");
+    }
+
+    // Goals belong to names, so a copy under another name would not be confined like its original.
+    Result<> check_confinement() {
+        const json::Value placement = TRY(cluster_.placement());
+        std::map<std::string, std::string> confinements;  // as options, by the name of the goal
+        for (const json::Value& goal : placement.array("goals")) {
+            std::string& options = confinements[goal.string("name")];
+            for (const char* key : {"regions", "tags"})
+                if (const auto labels = goal.array(key); !labels.empty())
+                    options += fmt::format(" --{} {}", key,
+                                           join_text(labels, ",", [](const json::Value& one) {
+                                               return one.text.str();
+                                           }));
+        }
+        const std::string &original = job_.options.keyspace, &copy = job_.options.as;
+        if (!confinements.contains(copy) && confinements.contains(original) &&
+            !confinements[original].empty() && confinements[original] != confinements["*"])
+            add("the goal",
+                fmt::format("keyspace {0} is confined, and its copy {1} would not be. "
+                            "First run asterias placement set {1}{2}, or give it another goal",
+                            original, copy, confinements[original]));
+        return {};
     }
 
     Result<> check_target(Part& part) {

@@ -259,9 +259,9 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
     // A built-in keyspace needs only a majority, so its first command works with a node down.
     const kv::Facet facet = kv::facet_of(change.name);
     const size_t needed = facet == kv::Facet::None ? wish.copies : wish.copies / 2 + 1;
-    if (const uint32_t allowed = nodes_for(now, goal); allowed < all && allowed < needed)
-        return fail(Errc::Conflict, "keyspace " + change.name + " would miss its goal: " +
-                                        obstacle_to(now, goal, wish.copies));
+    const bool is_chosen = wish.copies_chosen && facet == kv::Facet::None;
+    if (wish.copies <= all && (is_chosen || nodes_for(now, goal) < needed))
+        TRY(check_copies(now, change.name, wish.copies));
     if (nodes.size() < needed && wish.copies <= all)
         return fail(
             Errc::Unavailable,

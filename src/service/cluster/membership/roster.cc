@@ -339,7 +339,8 @@ Result<Catalogue> Roster::with_own_entry(const Catalogue& now) const {
     member.life = own_.life;
     if (now.level >= kv::Level::Packs) member.shards = own_.shards;
     if (now.level >= kv::Level::Histories) {
-        member.region = own_.region;
+        // A forgotten setting must not move the node out of its region.
+        if (!own_.region.empty()) member.region = own_.region;
         member.tags = own_.tags;
         // The setting `gateway` does not override a drain or a removal.
         if (member.state != own_.state && (member.active() || member.state == NodeState::Gateway))
@@ -361,7 +362,8 @@ port::Task<> Roster::keep_own_entry(catalogue::Member own) {
     if (const auto* e = access_.catalogue()->find(own_.node);
         e && !e->region.empty() && e->region != own_.region)
         log_.warn("this node was in region " + e->region + ", and was now started " +
-                  (own_.region.empty() ? "without --region" : "in region " + own_.region));
+                  (own_.region.empty() ? "without --region, so it stays there"
+                                       : "in region " + own_.region));
     if (const auto* e = access_.catalogue()->find(own_.node); e && e->active() && !own_.active())
         if (const auto next = with(*access_.catalogue(), own_.node, own_.state, false); !next)
             log_.warn("this node keeps its replicas for now, despite --gateway: " +

@@ -29,6 +29,7 @@ std::string ring_shortfall(const catalogue::Catalogue& known, const placement::G
 std::string advice_for(const ClusterView& seen, const placement::Group& group,
                        const BalanceOptions& options) {
     const placement::View& view = seen.view;
+    if (!group.leader) return "Run asterias why, which names the nodes that are missing.";
     if (const std::string why = obstacle_to(*seen.catalogue, group.goal, group.wanted);
         !why.empty())
         return "The goal cannot be met, because " + why + ".";
@@ -44,7 +45,9 @@ std::string advice_for(const ClusterView& seen, const placement::Group& group,
         const std::string name = "Node " + to_string(node.id);
         if (!node.up()) return name + " is down. The goal is restored when it is back.";
         if (group.room_on(node) <= group.bytes)
-            return name + " has no room for the replica. Make room there, or add a node.";
+            return name + " has too little free space. Make room there, or add a node.";
+        if (!node.may_lead && node.region == group.goal.home)
+            return name + " cannot lead, because of its disk or its clock. Run asterias why.";
     }
     if (std::ranges::any_of(group.voters, &placement::Voter::witness) || group.pinned)
         return "Its replicas were placed by hand. Remove any witness, and run asterias keyspace "
