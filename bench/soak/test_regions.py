@@ -112,10 +112,13 @@ def test_costs(claims: Claims, calm_seconds: int = 600) -> None:
                 expect(bounded < 5, "too slow")
         poll(lambda: told(home, "node", "list")["settled"], 3 * PATIENCE, "an idle balancer")
         before, end = terms_of(home), time.monotonic() + calm_seconds
+        logged = [len(node.log()) for node in cluster.nodes]
         while time.monotonic() < end:
             surely(cluster.nodes[-1], "INCR", "safe:n")
             time.sleep(0.5)
         changed = {name for name, term in terms_of(home).items() if term != before[name]}
+        for node, begin in zip(cluster.nodes, logged):
+            print(node.log()[begin:], end="")
         with claims.claim(f"no election in {calm_seconds} s"):
             expect(not changed, f"new terms in {changed}")
 

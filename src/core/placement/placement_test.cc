@@ -322,7 +322,8 @@ TEST(Placement, MovesEndWithAllCopiesOnGoodNodesInDifferentZones) {
     }
 }
 
-// Five regions lie on a line, 20 ms apart. Each has four nodes in three zones.
+// Five regions each have four nodes in three zones. The round trip doubles with each region in
+// between, which is more than a replica ignores as jitter.
 View drawn_over_regions(Prng& prng) {
     std::vector<uint64_t> nodes(20);
     std::iota(nodes.begin(), nodes.end(), 1);
@@ -338,8 +339,8 @@ View drawn_over_regions(Prng& prng) {
     }
     for (uint64_t one = 0; one < 5; ++one)
         for (uint64_t other = one + 1; other < 5; ++other)
-            view.round_trips_us[{std::to_string(one), std::to_string(other)}] =
-                (other - one) * 20'000;
+            view.round_trips_us[{std::to_string(one), std::to_string(other)}] = uint64_t{10'000}
+                                                                                << (other - one);
     return view;
 }
 
