@@ -353,7 +353,7 @@ std::string regions_of(const View& view, const Group& g) {
 }
 
 TEST(Placement, MovesEndWithEachGoalMetInTheNearestRegions) {
-    const std::tuple<Goal, uint32_t, std::string> kCases[] = {
+    const std::tuple<Goal, uint32_t, std::string> cases[] = {
         {{"2", Survival::Region}, 3, "2:123"},
         {{"0", Survival::Region}, 5, "0:00112"},
         {{"4", Survival::Zone}, 3, "4:444"},
@@ -362,7 +362,7 @@ TEST(Placement, MovesEndWithEachGoalMetInTheNearestRegions) {
         SCOPED_TRACE(seed);
         Prng prng(seed);
         View view = drawn_over_regions(prng);
-        const auto case_of = [&](const Group& g) { return kCases[(seed + g.id.value) % 4]; };
+        const auto case_of = [&](const Group& g) { return cases[(seed + g.id.value) % 4]; };
         for (Group& g : view.groups)
             std::tie(g.goal, g.wanted, std::ignore) = case_of(g);
         for (size_t made = 0; const auto move = next_move(view); make(view, *move)) {
