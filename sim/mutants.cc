@@ -141,6 +141,8 @@ constexpr Planted kPlanted[] = {
     {"transaction_locks_nothing", "transactions"},
     {"transaction_read_passes_lock", "transactions"},
     {"transaction_read_not_validated", "transactions"},
+    {"node_mode_changed_at_once", "mode_changes"},
+    {"node_survival_not_surveyed", "regions"},
     {"node_clear_forgotten", "keyspaces"},
     {"node_drop_uncounted", "keyspaces"},
     {"catalogue_close_ignored", "keyspaces_all_keys"},

@@ -82,20 +82,21 @@ def next_step(
     return None
 
 
-def read_places(info: str, nodes: list[Node]) -> bool:
+def read_places(info: str, nodes: list[Node], server: str = "") -> bool:
     """Enters the regions and zones, and drains the nodes that the goal does not allow. Returns
-    whether the copies spread over regions."""
+    whether the copies spread over regions. The goal of an application comes first."""
     figures = dict(line.split(":", 1) for line in info.split() if ":" in line)
-    if "asterias_sql_places" not in figures:
+    own = f".{server}" if f"asterias_sql_places.{server}" in figures else ""
+    if f"asterias_sql_places{own}" not in figures:
         return False
-    places = [one.split("/") for one in figures["asterias_sql_places"].split(",") if one]
+    places = [one.split("/") for one in figures[f"asterias_sql_places{own}"].split(",") if one]
     allowed = {int(node): (int(region), int(zone)) for node, region, zone in places}
     for node in nodes:
         if node.number in allowed:
             node.region, node.zone = allowed[node.number]
         elif node.state == "up":
             node.state = "drained"
-    return figures["asterias_sql_spreads"] == "1"
+    return figures[f"asterias_sql_spreads{own}"] == "1"
 
 
 def hand_over(state: State, node: int) -> None:
@@ -117,7 +118,8 @@ class Placing:
         began, wanted = time.monotonic(), int(state.settings["copies"])
         synchronous = set(state.synchronous())
         nodes = self._survey()
-        spreads = read_places(self.link.call("INFO", "replication").decode(), nodes)
+        info = self.link.call("INFO", "replication").decode()
+        spreads = read_places(info, nodes, self.home.name)
         step = next_step(nodes, wanted, self.home.node, synchronous, spreads)
         if step and step[0] == "remove":
             if self._is_primary() and time.monotonic() - began < PROOF_SECONDS:

@@ -3,48 +3,13 @@ import http.client
 
 from _backup import done, refused, resp
 from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, await_why, told
-from _cluster import Cluster, fetch, kill_together, run
+from _cluster import fetch, kill_together, run
 from _fragments import await_census, expect_files, fragments, upload
 from _locks import surely
+from _regions import await_goals, in_regions, places
 from _replicas import await_equal_replicas
 from _tap import PATIENCE, poll
 from _usage import MIB
-
-
-def in_regions(start_cluster, *regions):
-    """Each node is in a zone of its own. Returns the cluster, and its nodes by their numbers."""
-    cluster = Cluster(nodes=len(regions), options=["--replace-after", "0"])
-    for node, region in zip(cluster.nodes, regions):
-        node.region = region
-        node.options = [*node.options, "--region", region.upper(), "--zone", f"z{node.index}"]
-    start_cluster(cluster)
-
-    def are_listed():
-        return all(one["region"] for one in told(cluster.nodes[0], "node", "list")["nodes"])
-
-    poll(are_listed, PATIENCE, "the regions of the nodes")
-    return cluster, {node.status()["node"]: node for node in cluster.nodes}
-
-
-def await_goals(node):
-    def are_met():
-        seen[:] = told(node, "placement", "list")["goals"]
-        is_moving = told(node, "node", "list")["moves"]
-        return all(goal.get("met", True) for goal in seen) and not is_moving
-
-    seen = []
-    poll(are_met, 2 * PATIENCE, seen, ignoring=AssertionError)
-
-
-def places(node, nodes):
-    """The region of the leader and those of the replicas, by keyspace."""
-    return {
-        group["keyspace"]: (
-            nodes[group["leader"]].region,
-            sorted(nodes[member["node"]].region for member in group["members"]),
-        )
-        for group in told(node, "replica", "list")["groups"]
-    }
 
 
 def test_all_data_survives_its_home_and_the_leaders_return(start_cluster):

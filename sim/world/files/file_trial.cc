@@ -126,7 +126,7 @@ port::Task<> VersionClients::put(edge::Files& files) {
         lock.retention = {file::RetentionMode::Governance,
                           (stored.locked_until + true_offset_) / milliseconds(1)};
     }
-    edge::Upload upload(files, edge::DataKey(), 0, kVersionedBucket);
+    edge::Upload upload(files, edge::DataKey(), 0, {kVersionedBucket});
     const auto sent = co_await upload.write(stored.content);
     if (!sent) co_return reports_.failure(sent.error());
     const auto written = co_await upload.finish(commit);
@@ -382,7 +382,7 @@ void FileTrial::note(const file::Failure& failure) {
 port::Task<> FileTrial::put(edge::Files& files) {
     const size_t place = begin_write(true);
     const FileLedger::Write write = ledger_.writes[place];
-    edge::Upload upload(files, edge::DataKey(), 0, kSimBucket);
+    edge::Upload upload(files, edge::DataKey(), 0, {kSimBucket});
     const auto written = co_await upload.write(contents_[write.etag]);
     if (!written) co_return end_write(place, written);
     end_write(place, co_await upload.finish(file::Commit{{kSimBucket, write.key}, write.etag}));
@@ -399,7 +399,7 @@ port::Task<> FileTrial::put_in_parts(edge::Files& files) {
     const size_t cut = prng_.below(content.size() + 1);
     // Part 1 is sent twice, so the second upload replaces the first.
     for (const uint32_t number : {1u, 2u, 1u}) {
-        edge::Upload upload(files, edge::DataKey(), 0, kSimBucket);
+        edge::Upload upload(files, edge::DataKey(), 0, {kSimBucket});
         const auto written =
             co_await upload.write(number == 1 ? content.slice(0, cut) : content.suffix(cut));
         if (!written) co_return note(written.error());
@@ -414,7 +414,7 @@ port::Task<> FileTrial::put_in_parts(edge::Files& files) {
 // Abandons an upload while its chunk is still being sent.
 port::Task<> FileTrial::abandon(edge::Files& files) {
     if (prng_.below(8) != 0) co_return;
-    edge::Upload upload(files, edge::DataKey(), 0, kSimBucket);
+    edge::Upload upload(files, edge::DataKey(), 0, {kSimBucket});
     if (co_await upload.write(Bytes::copy(std::string(chunk::kChunkBytes, 'a'))))
         count("files.abandoned");
 }

@@ -9,11 +9,14 @@
 #include "base/ascii.h"
 #include "base/units/units.h"
 #include "client/console/text.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
 #include "core/catalogue/units.h"
 #include "core/dial/words.h"
 #include "core/feed/history.h"
+#include "edge/shared/guard.h"
+#include "edge/shared/users/account.h"
 #include "proto/resp/arguments.h"
 #include "service/cluster/regions/goals.h"
 #include "service/cluster/services.h"
@@ -373,9 +376,34 @@ AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) 
     co_return json_or_error(co_await target.cluster.keyspaces().plan(change));
 }
 
+// The keyspace of an application comes and goes with that application, or with a restore.
+Result<void> check_application_keyspace(const AdminTarget& target,
+                                        const node::KeyspaceChange& change) {
+    using What = node::KeyspaceChange::What;
+    const auto own = catalogue::application_in(change.name);
+    if (!own) return {};
+    const std::string name(own->name);
+    if (change.what == What::Create && change.restore.empty())
+        return fail(Errc::InvalidArgument,
+                    "to give an application a keyspace, run asterias "
+                    "placement set app:" +
+                        name + " before you create it");
+    const node::CataloguePtr known = target.access.catalogue();
+    const catalogue::Keyspace* keyspace = known->find(change.name);
+    const edge::AccountPtr account = target.guard.directory()->find(name);
+    if (change.what != What::Drop || !keyspace || may_be_called_off(*keyspace) || !account ||
+        block_of(account->user.application.database) != own->block)
+        return {};
+    return fail(Errc::Conflict, "keyspace " + change.name +
+                                    " belongs to an application. Run "
+                                    "asterias app delete " +
+                                    name + " instead");
+}
+
 AdminReply check_keyspace_drop(const AdminTarget& target, const Arguments& arguments) {
     const Arguments order = CO_TRY(checked_arguments(arguments, {"drop"}));
     const auto drop = CO_TRY(keyspace_change_of(order));
+    CO_TRY(check_application_keyspace(target, drop));
     co_return json_or_error(co_await target.cluster.keyspaces().check_drop(drop));
 }
 
@@ -390,6 +418,7 @@ AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments
     if (arguments.op() == "drop") CO_TRY(expect_no_dry_run(arguments));
     if (arguments.has("dry_run")) co_return invalid("dry_run: send a GET with op=plan instead");
     const auto change = CO_TRY(keyspace_change_of(arguments));
+    CO_TRY(check_application_keyspace(target, change));
     co_return json_or_error(co_await target.cluster.keyspaces().apply(change));
 }
 

@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "client/console/text.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/fragments.h"
 #include "core/catalogue/regions.h"
 #include "core/placement/fit.h"
@@ -57,7 +58,12 @@ admin::Plan plan_of_goal(const catalogue::Catalogue& next, const Arguments& orde
                       (options.empty() ? " without a goal" : " with " + options)}};
     if (order.flag("force") || order.op() == "clear") return plan;
     plan.obstacles = obstacles_to(next, name);
+    if (const std::string why = node::shortfall_of_application(next, name); !why.empty())
+        plan.obstacles.push_back(why + ". " + node::advice_for_application(next, name));
     if (!next.find(name)) {
+        if (node::has_application(next, name))
+            plan.obstacles.push_back(name +
+                                     " is an application, and no keyspace. Write app:" + name);
         if (regions_of(next).contains(name))
             plan.obstacles.push_back(
                 name + " is a region, and no keyspace. Separate several regions by commas");
@@ -79,15 +85,22 @@ admin::Plan plan_of_goal(const catalogue::Catalogue& next, const Arguments& orde
 AdminReply list_goals(const AdminTarget& target, const Arguments&) {
     const node::ClusterView seen = co_await target.cluster.surveyor().survey();
     admin::Placement all = placement_of(seen, target.cluster.balance());
-    const auto files = std::ranges::find(all.goals, goal_name_of(*seen.catalogue, "@files"),
-                                         &admin::Placement::Goal::name);
-    if (files != all.goals.end() && files->met == true && fragment_use_of(*seen.catalogue))
+    std::set<std::string> of_files;  // the names of goals
+    for (const catalogue::Keyspace& keyspace : seen.catalogue->keyspaces)
+        if (kv::is_chunks(keyspace.facet()))
+            of_files.insert(goal_name_of(*seen.catalogue, keyspace.name));
+    const auto is_in_question = [&of_files](const admin::Placement::Goal& goal) {
+        return goal.met == true && of_files.contains(goal.name);
+    };
+    if (std::ranges::any_of(all.goals, is_in_question) && fragment_use_of(*seen.catalogue))
         if (const auto status = co_await fragment::describe(target.access);
-            !status || !status->counted || status->census.bytes_left > 0) {
-            files->met = false;
-            files->what = "The fragments of large files are still being counted or moved";
-            files->next = "asterias storage status shows the progress, and any obstacle.";
-        }
+            !status || !status->counted || status->census.bytes_left > 0)
+            for (admin::Placement::Goal& goal : all.goals) {
+                if (!is_in_question(goal)) continue;
+                goal.met = false;
+                goal.what = "The fragments of large files are still being counted or moved";
+                goal.next = "asterias storage status shows the progress, and any obstacle.";
+            }
     co_return admin::to_json(all);
 }
 
@@ -110,13 +123,20 @@ AdminReply change_goal(const AdminTarget& target, const Arguments& arguments) {
         return next;
     };
     const auto stored = CO_TRY(co_await target.access.change_catalogue(change));
-    const bool exists = name == catalogue::kAllKeys || name.starts_with('@') || stored.find(name);
+    const bool exists = name == catalogue::kAllKeys || name.starts_with('@') || stored.find(name) ||
+                        node::has_application(stored, catalogue::application_in_goal(name));
     co_return admin::to_json(GoalChange{name, options_of(goal_of(stored, name)), exists});
 }
 
 std::string text_of(const GoalChange& change) {
     const std::string subject = subject_of_goal(change.name);
     if (change.goal.empty()) return "No goal holds for " + subject + ".";
+    if (const std::string own(catalogue::application_in_goal(change.name));
+        !own.empty() && !change.exists)
+        return "When you create or restore the application " + own +
+               ", it gets groups of its own with the goal " + change.goal +
+               ".\nThe names of its topics and files, its consumer offsets, scripts and znodes lie "
+               "in groups that all applications share.";
     if (!change.exists)
         return "There is no keyspace " + subject + " yet. If one is created, its goal is " +
                change.goal + ".";
@@ -173,8 +193,8 @@ AdminCommand placement_command() {
     const Parameter name{
         .name = "name",
         .help =
-            "Name of a keyspace, or @queues, @topics, @files or @sql; by default, all keyspaces "
-            "without a goal of their own",
+            "Name of a keyspace, app:NAME for an application, or @queues, @topics, @files or @sql; "
+            "by default, all keyspaces without a goal of their own",
         .position = "KEYSPACE"};
     return {.name = "placement",
             .help = "Show the regions, and choose where keyspaces keep their replicas",

@@ -47,14 +47,23 @@ bool wants_sql(const Arguments& arguments) {
 }
 
 // Runs before the secrets change, so that a running application is not cut off for nothing.
-std::expected<void, int> check_sql(Invocation& call, bool is_new, const Caller& caller) {
+std::expected<void, int> check_sql(Invocation& call, const application::Plan* of_new,
+                                   const Caller& caller) {
     if (!wants_sql(call.arguments)) return {};
     const std::string name = call.arguments.text("name");
-    if (!is_new) {
+    bool is_confined = of_new && of_new->is_confined;
+    if (!of_new) {
         const json::Value listed = json::parse_or_null(TRY(call.ask(Arguments{{{"name", name}}})));
-        for (const json::Value& row : listed.array("applications"))
+        for (const json::Value& row : listed.array("applications")) {
             if (row.boolean("sql")) return {};
+            is_confined = row.boolean("confined");
+        }
     }
+    if (is_confined && call.arguments.has("sql_in"))
+        return std::unexpected(caller.fail(
+            kRefused,
+            "nothing was changed: the application is confined, and a shared server would not "
+            "follow its goal. Use --sql instead of --sql-in"));
     const auto checked =
         sql::run_for_application(sql::check_creation, sql_options_of(call), caller, "");
     if (checked) return {};
@@ -154,7 +163,8 @@ std::expected<application::Plan, int> ask_for_plan(Invocation& call) {
             kRefused,
             "nothing was changed: this node is too old to check the command first. "
             "Ask an upgraded node"));
-    return application::Plan{texts_in(reply, "obstacles"), texts_in(reply, "grants")};
+    return application::Plan{texts_in(reply, "obstacles"), texts_in(reply, "grants"),
+                             reply.boolean("confined")};
 }
 
 int finish_dry_run(const Invocation& call, const application::Plan& plan,
@@ -185,7 +195,7 @@ int run_creation(Invocation& call) {
     // With --json, only one of two refusals may print a document.
     Caller caller = call.caller;
     caller.json &= plan.obstacles.empty();
-    const auto checked = check_sql(call, true, caller);
+    const auto checked = check_sql(call, &plan, caller);
     if (!plan.obstacles.empty())
         return call.caller.fail(kRefused, application::refusal_of(plan.obstacles));
     if (!checked) return checked.error();
@@ -198,7 +208,7 @@ int run_creation(Invocation& call) {
 
 int run_renewal(Invocation& call) {
     TRY_OR_EXIT(expect_known_options(call));
-    const auto checked = check_sql(call, false, call.caller);
+    const auto checked = check_sql(call, nullptr, call.caller);
     return checked ? run_with_variables(call) : checked.error();
 }
 
@@ -265,8 +275,12 @@ int delete_until_done(Invocation& call) {
         if (reply.boolean("done")) {
             const std::string revoked =
                 lines_of_grants(" These rights are revoked:", texts_in(reply, "revoked"));
-            return call.print(body,
-                              "The application " + reply.string("name") + " is deleted." + revoked);
+            const char* kept = reply.boolean("keeps_groups")
+                                   ? " Its groups stay, because they hold the backups of its "
+                                     "PostgreSQL server. asterias keyspace list shows them."
+                                   : "";
+            return call.print(
+                body, "The application " + reply.string("name") + " is deleted." + kept + revoked);
         }
         const std::string obstacle = reply.string("obstacle");
         if (obstacle.empty()) progressed = Clock::now();

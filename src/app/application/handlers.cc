@@ -5,6 +5,7 @@
 
 #include "app/admin/access_key.h"
 #include "app/admin/administrator.h"
+#include "app/application/own_groups.h"
 #include "app/config/contradictions.h"
 #include "app/config/load.h"
 #include "app/config/networks.h"
@@ -12,6 +13,7 @@
 #include "base/result.h"
 #include "base/text.h"
 #include "base/units/units.h"
+#include "core/catalogue/applications.h"
 #include "core/users/application.h"
 #include "core/users/owners/grants.h"
 #include "core/users/rules.h"
@@ -46,7 +48,7 @@ struct Secrets {
 // Returns the fields `variables`, and `closed_ports` with the settings whose ports have none.
 json::Object variables_of(const std::string& name, const Secrets& secrets,
                           const config::Settings& settings, const std::string& host, bool is_public,
-                          bool needs_tls);
+                          bool needs_tls, bool has_znodes);
 
 namespace {
 
@@ -289,7 +291,8 @@ AdminReply store_with_secrets(const AdminTarget& target, const Arguments& argume
         .add("host", owner.application.host)
         .add("needs_name", !is_nameless)
         .add("open", target.guard.directory()->admits_guests())
-        .merge(variables_of(name, secrets, settings, host, is_public, target.clients_need_tls()));
+        .merge(variables_of(name, secrets, settings, host, is_public, target.clients_need_tls(),
+                            !is_confined(target, name)));
 }
 
 Words grants_of(users::Table table, const Owner& owner) {
@@ -334,13 +337,22 @@ port::Task<Result<Plan>> check_creation(const AdminTarget& target, const Argumen
         co_return fail(Errc::Conflict,
                        "the application " + name +
                            " exists. For new variables, run asterias app password " + name);
-    const auto database = users::free_database(known->table(), name);
+    const auto database = database_for(target, name);
     if (!database) co_return fail(Errc::Conflict, database.error().context);
     AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
     const users::Edit edit = CO_TRY(creation_of(target, arguments, *database));
     const Owner owner = CO_TRY(owner_after(known->table(), edit));
     const bool adopts = arguments.flag("adopt");
     Plan found = CO_TRY(co_await plan_creation(admin_runner, known->table(), owner, adopts));
+    std::ranges::move(obstacles_of_goal(target, owner), std::back_inserter(found.obstacles));
+    found.is_confined = is_confined(target, name);
+    if (adopts && needs_groups(target, name))
+        if (const Words things = CO_TRY(co_await things_of(admin_runner, {name, {*database}}, {}));
+            !things.empty())
+            found.obstacles.push_back(
+                "an application with a goal gets groups of its own, and cannot adopt " +
+                first_of(things) + " from the shared ones; run asterias placement clear app:" +
+                name + " first, or choose another name");
     if (other)
         found.obstacles.push_back("there is already a user " + name + "; choose another name");
     co_return found;
@@ -383,7 +395,8 @@ json::Object reply_of(const Plan& found, const Arguments& arguments) {
         .add("name", arguments.text("name"))
         .add("dry_run", true)
         .add("obstacles", json::Array::of(found.obstacles))
-        .add("grants", json::Array::of(found.grants));
+        .add("grants", json::Array::of(found.grants))
+        .add("confined", found.is_confined);
 }
 
 json::Object figures_of(const Holdings& found, uint64_t quota) {
@@ -427,7 +440,7 @@ port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr acco
 
 json::Object variables_of(const std::string& name, const Secrets& secrets,
                           const config::Settings& settings, const std::string& host, bool is_public,
-                          bool needs_tls) {
+                          bool needs_tls, bool has_znodes) {
     const auto ports = config::read_public_ports(is_public ? settings.public_ports : "").value();
     const auto at = [&](uint16_t own) {
         const auto found = std::ranges::find(ports, own, &config::PublicPort::own);
@@ -461,7 +474,7 @@ json::Object variables_of(const std::string& name, const Secrets& secrets,
             .add("S3_BUCKET", name);
     else
         closed.add("s3-port");
-    if (const uint16_t number = settings.zookeeper.address.port)
+    if (const uint16_t number = settings.zookeeper.address.port; number && has_znodes)
         all.add("ZOOKEEPER_HOSTS", at(number))
             .add("ZOOKEEPER_PATH", "/" + name)
             .add("ZOOKEEPER_DIGEST", name + ":" + secrets.password);
@@ -490,7 +503,11 @@ AdminReply list(const AdminTarget& target, const Arguments& arguments) {
     json::Array rows;
     std::optional<std::string> next;
     for (const edge::AccountPtr& account : wanted) {
-        const json::Object row = co_await row_of(admin_runner, account);
+        json::Object row = co_await row_of(admin_runner, account);
+        const node::CataloguePtr now = target.access.catalogue();
+        const catalogue::Keyspace* own = catalogue::find_application(*now, account->name);
+        row.add("keyspace", own ? std::optional(own->name) : std::nullopt)
+            .add("confined", is_confined(target, account->name));
         rows.add(row);
         if (account == wanted.back() || target.access.now() < deadline) continue;
         next = account->name;
@@ -515,8 +532,9 @@ AdminReply create(const AdminTarget& target, const Arguments& arguments) {
     if (is_dry_run(arguments)) co_return reply_of(found, arguments);
     if (!found.obstacles.empty()) co_return fail(Errc::Conflict, refusal_of(found.obstacles));
     const std::string name = arguments.text("name");
-    const uint16_t database = CO_TRY(users::free_database(target.guard.directory()->table(), name));
+    const uint16_t database = CO_TRY(database_for(target, name));
     users::Edit edit = CO_TRY(creation_of(target, arguments, database));
+    CO_TRY(co_await create_groups(target, name, database));
     co_return co_await store_with_secrets(target, arguments, std::move(edit));
 }
 
@@ -558,6 +576,9 @@ AdminReply change(const AdminTarget& target, const Arguments& arguments) {
         co_return fail(Errc::InvalidArgument, "give a setting, such as --quota, --host or --names");
     const Owner before = owner_of(*account);
     const Owner owner = CO_TRY(owner_after(target.guard.directory()->table(), edit));
+    if (const Words obstacles = obstacles_of_goal(target, owner);
+        arguments.has("names") && !owner.application.names.empty() && !obstacles.empty())
+        co_return fail(Errc::Conflict, refusal_of(obstacles));
     AdminRunner admin_runner = CO_TRY(admin_runner_of(target));
     const Words things = CO_TRY(co_await things_of(admin_runner, owner, before));
     if (!things.empty() && !arguments.flag("adopt"))
@@ -625,12 +646,18 @@ AdminReply erase(const AdminTarget& target, const Arguments& arguments) {
         revoked = grants_of(target.guard.directory()->table(), owner);
         removal.rules.emplace_back(users::kWithGrants);
     }
-    if (erased) CO_TRY(co_await store(target, std::move(removal)));
+    bool keeps_groups = false;
+    if (erased) {
+        admin_runner.deadline = Instant::max();
+        keeps_groups = !CO_TRY(co_await drop_groups(target, admin_runner, name));
+        CO_TRY(co_await store(target, std::move(removal)));
+    }
     const bool is_held_up = !erased && erased.error().code != Errc::Timeout;
     co_return json::Object()
         .add("name", name)
         .add("done", erased.has_value())
         .add("revoked", json::Array::of(revoked))
+        .add("keeps_groups", keeps_groups)
         .add("obstacle", is_held_up ? std::optional(erased.error().context) : std::nullopt);
 }
 

@@ -1,4 +1,4 @@
 module(COLD
        DEPS base wire/json wire/admin port core/users runtime/epoll service/cluster client
             client/console facet/file edge/shared edge/application tool/sql app/config app/admin
-            facet/rights wire proto/resp proto/http)
+            core/catalogue facet/rights facet/sql wire proto/resp proto/http)

@@ -1,6 +1,7 @@
 #include "app/server/cluster_layout.h"
 
 #include "base/text.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/regions.h"
 #include "core/placement/fit.h"
 #include "service/execute/copies.h"
@@ -136,9 +137,10 @@ void ask_copies(node::NodeShard& member, GroupId group, Duration within, execute
                       std::move(done));
 }
 
-std::string sql_place_lines(const catalogue::Catalogue& known) {
-    const placement::Goal goal = goal_of(known, catalogue::kSqlGoal);
-    if (goal == placement::Goal() && regions_of(known).empty()) return {};
+namespace {
+
+std::string sql_lines_of(const catalogue::Catalogue& known, const placement::Goal& goal,
+                         const std::string& ending) {
     std::map<std::string, size_t> numbers;
     const auto number_of = [&numbers](const std::string& name) {
         return std::to_string(numbers.try_emplace(name, numbers.size() + 1).first->second);
@@ -150,8 +152,21 @@ std::string sql_place_lines(const catalogue::Catalogue& known) {
         const std::string region = is_at_home ? "0" : number_of(member.region);
         places.push_back(to_string(member.node) + "/" + region + "/" + number_of(member.zone));
     }
-    return "asterias_sql_places:" + join_text(places, ",") +
-           "\r\nasterias_sql_spreads:" + (placement::spreads(goal) ? "1" : "0") + "\r\n";
+    return "asterias_sql_places" + ending + ":" + join_text(places, ",") +
+           "\r\nasterias_sql_spreads" + ending + (placement::spreads(goal) ? ":1" : ":0") + "\r\n";
+}
+
+}  // namespace
+
+std::string sql_place_lines(const catalogue::Catalogue& known) {
+    const placement::Goal usual = goal_of(known, catalogue::kSqlGoal);
+    std::string lines;
+    if (usual != placement::Goal() || !regions_of(known).empty())
+        lines = sql_lines_of(known, usual, "");
+    for (const auto& [name, goal] : known.goals)
+        if (const std::string_view own = catalogue::application_in_goal(name); !own.empty())
+            lines += sql_lines_of(known, goal, "." + std::string(own));
+    return lines;
 }
 
 }  // namespace asterias::app

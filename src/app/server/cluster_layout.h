@@ -29,7 +29,8 @@ void ask_copies(node::NodeShard& member, GroupId group, Duration within, execute
 
 // Returns the lines of INFO from which PostgreSQL's replicas are placed, or none if no node has a
 // region and no goal applies. asterias_sql_places lists the allowed nodes as NODE/REGION/ZONE, with
-// numbers for the names. The region 0 is the home.
+// numbers for the names. The region 0 is the home. For an application with a goal, the lines
+// follow again, with a dot and its name before the colon.
 std::string sql_place_lines(const catalogue::Catalogue& known);
 
 }  // namespace asterias::app

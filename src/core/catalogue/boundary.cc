@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/changes.h"
 #include "core/catalogue/restore.h"
@@ -79,7 +80,7 @@ bool take_in(const Order& order, Place place, const kv::Context& context,
 bool clear(const Order& order, const Boundary& now, Place place, std::vector<kv::Write>& writes) {
     for (const auto& item : order.items) {
         const bool hidden = is_data(item.key) && is_of(place.keyspace, order.name, item.key) &&
-                            now.fences(item.key.view().substr(kv::kDataPrefixBytes));
+                            (now.retired_at || std::ranges::binary_search(now.fenced, order.name));
         if (!hidden) return false;
         writes.push_back({item.key, {}});
         if (const std::string_view id = kv::collection_of(item.record.view()); !id.empty())
@@ -341,7 +342,9 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
     const bool there = at != next.fenced.end() && *at == order->name;
     switch (order->what) {
         case Order::What::Fence:
-            if (!check_name(order->name) || order->generation == 0) return refusal(kNoOrder);
+            if ((!check_name(order->name) && !application_in(order->name)) ||
+                order->generation == 0)
+                return refusal(kNoOrder);
             if (there) break;
             // A half-restored key must not move out. The order is sent again until it is taken.
             if (now.restoring.position) return refusal(kRestoring);
@@ -401,10 +404,16 @@ bool is_of(KeyspaceId keyspace, std::string_view name, const Bytes& key) {
     if (key.size() < kv::kDataPrefixBytes ||
         !key.view().starts_with(kv::data_prefix(keyspace).view()))
         return false;
+    if (const auto own = application_in(name)) return block_of(kv::database_of(key)) == own->block;
     return prefix_of(key.view().substr(kv::kDataPrefixBytes)) == name;
 }
 
 std::optional<Bytes> seek(KeyspaceId keyspace, std::string_view name, const Bytes& from) {
+    if (const auto own = application_in(name)) {
+        if (is_of(keyspace, name, from)) return kv::next_key(from);
+        Bytes start = kv::data_key(keyspace, own->block, "");
+        return from < start ? std::optional(std::move(start)) : std::nullopt;
+    }
     const std::string first = std::string(name) + ":";
     if (from.empty()) return kv::data_key(keyspace, 0, first);
     if (from.size() < kv::kDataPrefixBytes ||

@@ -168,7 +168,8 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
 // scan next, behind `from`, the last engine key that the walk met, of `name` or not; empty: it
 // begins. nullopt: there is nothing more.
 std::optional<Bytes> seek(KeyspaceId keyspace, std::string_view name, const Bytes& from);
-// Is this engine data key one of `name` in that keyspace?
+// Is this engine data key one of `name` in that keyspace? The keys of an application's keyspace are
+// those of its databases.
 bool is_of(KeyspaceId keyspace, std::string_view name, const Bytes& engine_key);
 
 }  // namespace asterias::catalogue

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/boundary.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/partitions.h"
@@ -116,7 +117,7 @@ std::vector<const Keyspace*> Catalogue::holders_of(KeyspaceId owner) const {
 bool Catalogue::belongs_to(KeyspaceId id, std::string_view key) const {
     const Keyspace* own = find(id);
     if (!own || !own->slots.has_key(key)) return false;
-    if (own->is_of_facet()) return true;
+    if (own->is_of_facet() || own->name.starts_with(kApplicationStem)) return true;
     const auto name = prefix_of(key);
     const Keyspace* named = name ? find(*name) : nullptr;
     if (named && named->id == own->owner_or_self()) return true;
@@ -177,7 +178,9 @@ Result<void> check_name(std::string_view name) {
 Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
     const kv::Facet facet = kv::facet_of(wish.name);
     const bool is_of_facet = facet != kv::Facet::None;
-    if (!is_of_facet) TRY(check_name(wish.name));
+    const bool is_own = application_in(wish.name) && !wish.name.contains('~') && !wish.move;
+    if (!is_of_facet && !is_own) TRY(check_name(wish.name));
+    TRY(check_application_has_room(catalogue, wish.name));
     if (is_of_facet && catalogue.level < kv::Level::Sections) return not_finalized();
     const bool is_new = kv::bulk_number_of(facet) >= kv::kBulkGroupsLeast ||
                         kv::kind_of(facet) == kv::Facet::QueueGroup;

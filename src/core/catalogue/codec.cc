@@ -1,6 +1,7 @@
 // The catalogue as bytes (docs/internals/formats/catalogue.md).
 #include <set>
 
+#include "core/catalogue/applications.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/rings.h"
@@ -74,7 +75,7 @@ bool plausible(const Catalogue& c) {
     for (size_t i = 0; i < c.keyspaces.size(); ++i) {
         const Keyspace& k = c.keyspaces[i];
         if (k.id >= c.next || k.members.empty() || (i && k.id <= c.keyspaces[i - 1].id) ||
-            (i && !k.owner && !k.is_of_facet() && !check_name(k.name)) ||
+            (i && !k.owner && !k.is_of_facet() && !application_in(k.name) && !check_name(k.name)) ||
             !names.insert(k.name).second)
             return false;
         for (size_t m = 0; m < k.members.size(); ++m)

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/units.h"
 #include "core/placement/fit.h"
@@ -44,15 +45,26 @@ Goal goal_of_system(const Catalogue& catalogue) {
             .survives = regions_of(catalogue).size() >= 3 ? Survival::Region : Survival::Unstated};
 }
 
+// Returns the name of the application, the unit or the keyspace that has this group.
+std::string whole_of(const Catalogue& catalogue, std::string_view keyspace) {
+    if (const uint16_t block = kv::application_of(kv::facet_of(keyspace)))
+        if (const Keyspace* own = find_application(catalogue, block)) keyspace = own->name;
+    if (const auto own = application_in(keyspace)) return goal_name_of_application(own->name);
+    return std::string(unit_of(keyspace.substr(0, keyspace.find('~'))));
+}
+
 Result<void> check_goal_name(const Catalogue& catalogue, std::string_view name) {
     if (name == kAllKeys || name == kSqlGoal || name == "default") return {};
     if (name == "system")
         return fail(Errc::InvalidArgument,
                     "the keyspace system takes no goal, because it spreads over all regions");
-    const std::string_view whole = unit_of(name.substr(0, name.find('~')));
-    if (whole != name)
-        return fail(Errc::InvalidArgument, std::string(name) + " is a part of " +
-                                               std::string(whole) + ", so give that name instead");
+    if (!application_in_goal(name).empty()) return {};
+    if (const std::string whole = whole_of(catalogue, name); whole != name)
+        return fail(Errc::InvalidArgument,
+                    std::string(name) + " is a part of " + whole + ", so give that name instead");
+    if (lower_case(name).starts_with(kApplicationStem))
+        return fail(Errc::InvalidArgument,
+                    "the goal of an application is named app:NAME, all in lower case");
     if (kv::facet_of(name) != kv::Facet::None || catalogue.find(name)) return {};
     if (name.starts_with('@'))
         return fail(Errc::InvalidArgument, "there is no built-in keyspace " +
@@ -110,7 +122,7 @@ std::set<std::string> regions_of(const Catalogue& catalogue) {
 }
 
 std::string goal_name_of(const Catalogue& catalogue, std::string_view keyspace) {
-    std::string name(unit_of(keyspace.substr(0, keyspace.find('~'))));
+    std::string name = whole_of(catalogue, keyspace);
     return name == "system" || catalogue.goals.contains(name) ? name : std::string(kAllKeys);
 }
 

@@ -2,6 +2,7 @@
 // (docs/internals/adr/0118-regions.md).
 // 1. A goal belongs to a name, so it holds from the birth of a keyspace, and outlives a drop.
 // 2. Partitions have the goal of their keyspace, and the keyspaces of a unit have that of the unit.
+//    The groups of an application have the goal of that application (applications.h).
 // 3. The goal of kAllKeys holds for each keyspace that has none of its own.
 // Threading: pure functions.
 #pragma once

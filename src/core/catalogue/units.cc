@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bitset>
 
+#include "core/catalogue/applications.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/regions.h"
 
@@ -30,10 +31,13 @@ bool is_going(const Keyspace* keyspace) {
 
 // Returns the slots of an even share of the limit that `unit` has.
 kv::Slots even_part(const Catalogue& catalogue, const Keyspace& unit) {
-    if (unit.facet() == Facet::Queues)
-        return {0, static_cast<uint32_t>(kv::kSlots / (1 + queue_group_count(catalogue)))};
     const Facet kind = unit.facet() == Facet::Topics ? Facet::Log : Facet::Chunks;
-    return {0, static_cast<uint32_t>(kv::kSlots / bulk_group_count(catalogue, kind))};
+    size_t groups = unit.facet() == Facet::Queues ? 1 + queue_group_count(catalogue)
+                                                  : bulk_group_count(catalogue, kind);
+    for (const Keyspace& keyspace : catalogue.keyspaces)
+        if (const Facet facet = keyspace.facet(); kv::is_of_application(facet))
+            groups += first_of_unit(facet) == unit.facet();
+    return {0, static_cast<uint32_t>(kv::kSlots / groups)};
 }
 
 size_t active_shards(const Catalogue& catalogue) {
@@ -43,11 +47,15 @@ size_t active_shards(const Catalogue& catalogue) {
     return count;
 }
 
-// Returns the number in the name of the last group of this kind, or 0 if there is none.
+bool is_shared_group(Facet facet, Facet kind) {
+    return kv::kind_of(facet) == kind && !kv::is_of_application(facet);
+}
+
+// Returns the number in the name of the last shared group of this kind, or 0 if there is none.
 size_t last_group(const Catalogue& catalogue, Facet kind) {
     size_t last = 0;
     for (const Keyspace& keyspace : catalogue.keyspaces)
-        if (const Facet facet = keyspace.facet(); kv::kind_of(facet) == kind)
+        if (const Facet facet = keyspace.facet(); is_shared_group(facet, kind))
             last = std::max(last, kv::bulk_number_of(facet) + 1);
     return last;
 }
@@ -71,6 +79,13 @@ std::vector<const Keyspace*> members_of_unit(const Catalogue& catalogue, std::st
 }
 
 Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name, bool force) {
+    if (const Keyspace* own = catalogue.find(name);
+        own && !own->owner && application_in(name) &&
+        !facets_of_application(catalogue, application_in(name)->block).empty())
+        return force ? without_application(catalogue, *own)
+                     : fail(Errc::Conflict,
+                            "the queues, topics and files of this application would "
+                            "go with its keyspace. To delete them, add --force");
     const std::string unit(unit_of(name)), content(content_of_unit(name));
     const auto members = members_of_unit(catalogue, unit);
     const bool is_alone = members.size() == 1 && members[0]->facet() == Facet::Queues;
@@ -125,7 +140,7 @@ std::vector<Facet> missing_bulk_groups(const Catalogue& catalogue, Facet kind) {
         return {};
     std::bitset<kv::kBulkGroupsMax> exists;
     for (const Keyspace& keyspace : catalogue.keyspaces)
-        if (const Facet facet = keyspace.facet(); kv::kind_of(facet) == kind)
+        if (const Facet facet = keyspace.facet(); is_shared_group(facet, kind))
             exists.set(kv::bulk_number_of(facet));
     std::vector<Facet> missing;
     for (size_t number = 0; exists.any() && number < count; ++number)
@@ -136,6 +151,10 @@ std::vector<Facet> missing_bulk_groups(const Catalogue& catalogue, Facet kind) {
 Wish wish_for_bulk_group(const Catalogue& catalogue, Facet group) {
     const Facet model = kv::is_bulk(group) ? kv::kind_of(group) : first_of_unit(group);
     const Keyspace* first = catalogue.find(kv::keyspace_name(model));
+    if (const Keyspace* own = find_application(catalogue, kv::application_of(group));
+        own && (own->copies_chosen || !first ||
+                first->copies > nodes_for(catalogue, goal_of(catalogue, own->name))))
+        first = own;
     // A lower count is not inherited, because a restore would apply it to groups that had more.
     const bool is_chosen =
         first && first->copies_chosen && !first->pinned && first->copies >= kUsualCopies;

@@ -37,7 +37,8 @@ size_t bulk_group_count(const Catalogue& catalogue, kv::Facet kind);
 // none, because each of those is created by its first command.
 std::vector<kv::Facet> missing_bulk_groups(const Catalogue& catalogue, kv::Facet kind);
 // Returns the wish for a group that the cluster creates by itself, without members. If an operator
-// has chosen the number of replicas of the first group of that kind, the wish has the same number.
+// has chosen the number of replicas of the first group of that kind, or of the keyspace of its
+// application, the wish has the same number.
 Wish wish_for_bulk_group(const Catalogue& catalogue, kv::Facet group);
 // Adds the missing groups, as far as the limits allow. `nodes` are the connected nodes.
 Catalogue with_bulk_groups(Catalogue catalogue, kv::Facet kind, const std::vector<Birth>& nodes);

@@ -19,6 +19,7 @@ struct Goal {
     std::vector<std::string> regions{};  // of all replicas, or empty for any region
     std::vector<std::string> tags{};     // that the node of each replica has
 
+    bool confines() const { return !regions.empty() || !tags.empty(); }
     bool operator==(const Goal&) const = default;
     WIRE_FIELDS(home, survives, regions, tags)
 };

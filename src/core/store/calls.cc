@@ -86,7 +86,10 @@ int64_t timer_call_of(Facet facet) { return kTimerCalls[row_index_of(facet)]; }
 
 std::string keyspace_name(Facet facet) {
     std::string name(row_of(facet).keyspace);
-    return is_numbered(facet) ? name + std::to_string(bulk_number_of(facet) + 1) : name;
+    if (!is_numbered(facet)) return name;
+    if (!is_of_application(facet)) return name + std::to_string(bulk_number_of(facet) + 1);
+    return name + std::to_string(application_of(facet)) + "." +
+           std::to_string(bulk_number_of(facet) % kOwnGroups + 1);
 }
 
 Facet facet_of(std::string_view keyspace) {
@@ -96,14 +99,22 @@ Facet facet_of(std::string_view keyspace) {
     const auto* row = std::ranges::find(kFacetRows, stem, &FacetRow::keyspace);
     if (row == kFacetRows.end()) return Facet::None;
     if (!is_numbered(row->facet)) return row->facet;
-    const std::string_view digits = keyspace.substr(stem.size());
-    size_t number = 0;
-    const bool is_number =
-        !digits.starts_with('0') &&
-        std::from_chars(digits.begin(), digits.end(), number).ptr == digits.end();
-    const size_t most = is_bulk(row->facet) ? kBulkGroupsMax : kQueueGroupsMax;
-    if (!is_number || number < 1 || number > most) return Facet::None;
-    return bulk_group(row->facet, number - 1);
+    const auto number_in = [](std::string_view digits) {
+        size_t number = 0;
+        const auto end = std::from_chars(digits.begin(), digits.end(), number).ptr;
+        return digits.starts_with('0') || end != digits.end() ? 0 : number;
+    };
+    const size_t last_dot = keyspace.rfind('.'), number = number_in(keyspace.substr(last_dot + 1));
+    GroupRange range{is_bulk(row->facet) ? kBulkGroupsMax : kQueueGroupsMax};
+    if (last_dot != dot) {
+        const size_t block = number_in(keyspace.substr(dot + 1, last_dot - dot - 1));
+        if (!is_application_database(block) || block % kApplicationDatabases != 0)
+            return Facet::None;
+        range = own_groups(static_cast<uint16_t>(block));
+        if (!is_bulk(row->facet)) range.count = 1;
+    }
+    if (number < 1 || number > range.count) return Facet::None;
+    return bulk_group(row->facet, range.first + number - 1);
 }
 
 Command facet_call(Facet facet, int64_t number, std::vector<Bytes> values) {

@@ -7,6 +7,8 @@
 //    has ordinary keys instead, which CL.THROTTLE writes for the rate limits of the proxy.
 // 4. A row with kBulk or kNumbered stands for many keyspaces, such as @topics.1 and @topics.2.
 //    Each has its own value of Facet (docs/internals/adr/0059-a-group-for-each-core.md).
+// 5. Such a row also stands for the groups of applications, such as @topics.4112.1, whose numbers
+//    follow from a block of databases (docs/internals/adr/0119-groups-of-applications.md).
 #pragma once
 
 #include <array>
@@ -16,6 +18,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/databases.h"
 #include "core/store/limits.def"
 
 namespace asterias::kv {
@@ -68,7 +71,16 @@ inline constexpr auto kFacetRows = [] {
 #undef FACET
     });
 }();
-constexpr size_t row_index_of(Facet facet) { return std::to_underlying(facet) / kBulkGroupsMax; }
+
+// The groups of applications have the values from kOwnNumbers on, in one range for each kind.
+inline constexpr size_t kOwnNumbers = 1 << 14;
+inline constexpr std::array kOwnKinds{Facet::Log, Facet::Chunks, Facet::QueueGroup};
+constexpr bool is_of_application(Facet facet) { return std::to_underlying(facet) >= kOwnNumbers; }
+
+constexpr size_t row_index_of(Facet facet) {
+    if (is_of_application(facet)) facet = kOwnKinds[std::to_underlying(facet) / kOwnNumbers - 1];
+    return std::to_underlying(facet) / kBulkGroupsMax;
+}
 constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[row_index_of(facet)]; }
 constexpr bool has_flag(Facet facet, FacetRow::Flag flag) { return row_of(facet).flags & flag; }
 constexpr bool is_bulk(Facet facet) { return has_flag(facet, FacetRow::kBulk); }
@@ -83,11 +95,37 @@ constexpr bool is_log(Facet facet) { return kind_of(facet) == Facet::Log; }
 constexpr bool is_chunks(Facet facet) { return kind_of(facet) == Facet::Chunks; }
 
 // The numbers of groups begin at 0. Requires: `kind` is the first group of its row, and `number`
-// is below kBulkGroupsMax.
+// is below kBulkGroupsMax or in a result of own_groups().
 constexpr Facet bulk_group(Facet kind, size_t number) {
-    return static_cast<Facet>(std::to_underlying(kind) + number);
+    if (number < kBulkGroupsMax) return static_cast<Facet>(std::to_underlying(kind) + number);
+    const size_t range = kind == kOwnKinds[0] ? 1 : kind == kOwnKinds[1] ? 2 : 3;
+    return static_cast<Facet>(range * kOwnNumbers + number % kOwnNumbers);
 }
-constexpr size_t bulk_number_of(Facet group) { return std::to_underlying(group) % kBulkGroupsMax; }
+constexpr size_t bulk_number_of(Facet group) {
+    return std::to_underlying(group) % (is_of_application(group) ? kOwnNumbers : kBulkGroupsMax);
+}
+
+// Consecutive numbers of groups.
+struct GroupRange {
+    size_t count = kBulkGroupsLeast, first = 0;
+};
+// An application has so many groups for its topics, and as many for its files.
+inline constexpr size_t kOwnGroups = 4;
+static_assert(kFirstApplicationDatabase / kApplicationDatabases * kOwnGroups >= kBulkGroupsMax);
+// In these functions, an application is named by the first of its block of databases.
+constexpr GroupRange own_groups(uint16_t application) {
+    return {kOwnGroups, application / kApplicationDatabases * kOwnGroups};
+}
+// The group of the application's virtual host, or @queues for 0.
+constexpr Facet queue_owner_of(uint16_t application) {
+    return application ? bulk_group(Facet::QueueGroup, own_groups(application).first)
+                       : Facet::Queues;
+}
+// Returns 0 for a shared group.
+constexpr uint16_t application_of(Facet group) {
+    if (!is_of_application(group)) return 0;
+    return static_cast<uint16_t>(bulk_number_of(group) / kOwnGroups * kApplicationDatabases);
+}
 
 std::string keyspace_name(Facet facet);
 // Returns the facet that owns the keyspace, or Facet::None for an ordinary keyspace.

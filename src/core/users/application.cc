@@ -118,10 +118,10 @@ Result<void> check_application_name(std::string_view name) {
 
 std::string topic_prefix_of(std::string_view application) { return std::string(application) + "."; }
 
-Result<uint16_t> free_database(const Table& table, std::string_view name) {
+Result<uint16_t> free_database(const Table& table, std::string_view name,
+                               std::set<uint16_t> taken) {
     constexpr uint64_t kCount = kLastApplicationDatabase - kFirstApplicationDatabase + 1;
     static_assert(kApplicationsMax < kCount / kApplicationDatabases);
-    std::set<uint16_t> taken;
     for (const auto& [other, user] : table.users)
         if (user.application.database != 0) taken.insert(block_of(user.application.database));
     if (taken.size() >= kApplicationsMax)

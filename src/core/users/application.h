@@ -22,8 +22,10 @@ std::vector<std::string> application_rules_of(const User& user);
 Result<void> check_application_name(std::string_view name);
 std::string topic_prefix_of(std::string_view application);
 // Returns a database in a block that no user has. It follows from the name, so an application that
-// is created again finds the keys that a restore has brought back. Errors: Limit.
-Result<uint16_t> free_database(const Table& table, std::string_view name);
+// is created again finds the keys that a restore has brought back. It also avoids the blocks in
+// `taken`. Errors: Limit.
+Result<uint16_t> free_database(const Table& table, std::string_view name,
+                               std::set<uint16_t> taken = {});
 // The rules of a new application, without a password.
 std::vector<std::string> rules_for_application(const std::string& name, uint16_t database);
 // The rules that give an application 16 databases, and its own scripts, functions and clients.

@@ -185,7 +185,7 @@ void Publishing::send_confirms() {
 }
 
 Channel::Channel(Line& line, uint16_t number, const Bytes& connection)
-    : line_(line), number_(number), session_(&line.parts().dispatchers.open(*this, connection)) {
+    : line_(line), number_(number), session_(&line.dispatchers().open(*this, connection)) {
     line_.parts().metrics.channels.add(1);
 }
 

@@ -174,7 +174,9 @@ void Connection::on_login(Checked<edge::User> user) {
 
 void Connection::open() {
     state_ = State::Opening;
-    session_ = &parts_.holder.open(*this, {});
+    const kv::Facet group = kv::queue_owner_of(parts_.gateway.application_named(terms_.host.host));
+    owner_ = &parts_.owners.try_emplace(group, parts_, group).first->second;
+    session_ = &owner_->holder.open(*this, {});
     session_->add({{.verb = Verb::Open, .name = Bytes::copy(terms_.host.host)},
                    [this](const Step&, const QueueOutcome&) {
                        state_ = State::Open;
@@ -295,8 +297,8 @@ void Connection::count_queued(size_t before, size_t now) {
 // A connection with no queued work is read even if the buffers are full, to receive its acks.
 bool Connection::must_pause() const {
     if (state_ > State::Open) return false;
-    const bool is_door_full = parts_.holder.queued_bytes > kBuffersBytesMax ||
-                              parts_.gateway.shares.is_used_up(terms_.user);
+    const bool is_door_full =
+        parts_.queued_bytes > kBuffersBytesMax || parts_.gateway.shares.is_used_up(terms_.user);
     return state_ == State::LoggingIn || state_ == State::Opening || rate_timer_.running() ||
            queued_bytes_ > (is_door_full ? 0 : kQueuedBytesMax) ||
            socket_->unsent() > kUnreadBytesMax;

@@ -73,6 +73,7 @@ private:
     void on_ended(const amqp::Fault* fault) override;
 
     AmqpParts& parts() override { return parts_; }
+    Dispatchers& dispatchers() override { return owner_->dispatchers; }
     const Terms& terms() const override { return terms_; }
     void send(uint16_t channel, const amqp::Writer& method) override;
     void send_content(uint16_t channel, const queue::Content& content) override;
@@ -94,6 +95,7 @@ private:
     Terms terms_;
     edge::Seat seat_;
     edge::Guard::GiveUp login_;
+    AmqpParts::Owner* owner_ = nullptr;  // of the virtual host
     Session* session_ = nullptr;
     // `waited_from_` is the start of the handshake, or the server's close or close-ok.
     Instant waited_from_, last_heard_, last_sent_, last_read_;

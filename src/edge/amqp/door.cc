@@ -55,8 +55,8 @@ public:
     void list(edge::Roll& roll) override { roll.take(connections_.from(roll.from)); }
     limits::Uses uses() const override {
         return {{"amqp-connections-max", connections()},
-                {"amqp-buffers-bytes-max", std::max({parts_.unfinished_bytes, parts_.unread_bytes,
-                                                     parts_.holder.queued_bytes})}};
+                {"amqp-buffers-bytes-max",
+                 std::max({parts_.unfinished_bytes, parts_.unread_bytes, parts_.queued_bytes})}};
     }
     void shed() override {
         if (Connection* last = connections_.surplus())
@@ -86,9 +86,13 @@ public:
         listener_.reset();
         for (Connection& connection : connections_.all())
             connection.shut_down("this node is stopping; connect to another one");
-        co_await edge::drain_while(parts_.gateway,
-                                   [this] { return parts_.dispatchers.holders.has_sessions(); });
-        parts_.dispatchers.holders.release();
+        co_await edge::drain_while(parts_.gateway, [this] {
+            return std::ranges::any_of(parts_.owners, [](const auto& one) {
+                return one.second.dispatchers.holders.has_sessions();
+            });
+        });
+        for (auto& [group, owner] : parts_.owners)
+            owner.dispatchers.holders.release();
     }
 
 private:

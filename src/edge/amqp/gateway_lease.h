@@ -16,8 +16,13 @@ namespace asterias::edge_amqp {
 
 class AmqpGatewayLease final : private feed::Listener, private edge::HeldLease::Owner {
 public:
-    AmqpGatewayLease(edge::Gateway& owner, Duration lease_time, kv::Facet group = kv::Facet::Queues)
-        : gateway(owner), courier(owner, group), wanted_time_(lease_time) {}
+    // The sessions add the bytes of their steps to `queued`, or else to a count of this object.
+    AmqpGatewayLease(edge::Gateway& owner, Duration lease_time, kv::Facet group,
+                     size_t* queued = nullptr)
+        : gateway(owner),
+          courier(owner, group),
+          queued_bytes(queued ? *queued : own_bytes_),
+          wanted_time_(lease_time) {}
 
     // It lives until it has told its listener that it has ended, or until it has ended after
     // Session::abandon().
@@ -32,7 +37,7 @@ public:
 
     edge::Gateway& gateway;
     Courier courier;
-    size_t queued_bytes = 0;  // of the steps of all sessions
+    size_t& queued_bytes;
 
 private:
     void on_event(KeyspaceId part, const feed::Event& event) override;
@@ -46,6 +51,7 @@ private:
     void begin();
     void ring_all();
 
+    size_t own_bytes_ = 0;
     const Duration wanted_time_;
     Duration time_{};  // of the present lease
     Bytes id_;         // empty while there is no lease

@@ -34,10 +34,18 @@ struct AmqpParts {
     Metrics metrics;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;
-    AmqpGatewayLease holder{gateway, options.lease};
-    Dispatchers dispatchers{holder, options.lease};
-    // These two and AmqpGatewayLease::queued_bytes add up to the AMQP server's buffer memory.
-    size_t unfinished_bytes = 0, unread_bytes = 0;
+    // These add up to the AMQP server's buffer memory.
+    size_t unfinished_bytes = 0, unread_bytes = 0, queued_bytes = 0;
+
+    // The sessions at one group that has virtual hosts: @queues, or that of an application.
+    struct Owner {
+        Owner(AmqpParts& parts, kv::Facet group)
+            : holder(parts.gateway, parts.options.lease, group, &parts.queued_bytes),
+              dispatchers(holder, parts.options.lease) {}
+        AmqpGatewayLease holder;
+        Dispatchers dispatchers;
+    };
+    std::map<kv::Facet, Owner> owners;
 };
 
 // A connection as its channels see it.
@@ -60,6 +68,7 @@ class Line {
 public:
     virtual AmqpParts& parts() = 0;
     virtual const Terms& terms() const = 0;
+    virtual Dispatchers& dispatchers() = 0;  // Requires: the connection is open.
     virtual void send(uint16_t channel, const amqp::Writer& method) = 0;
     virtual void send_content(uint16_t channel, const queue::Content& content) = 0;
     // False if the client has too much to read. Channel::on_room() follows.

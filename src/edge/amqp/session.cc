@@ -266,7 +266,8 @@ void Session::form_command(size_t steps) {
         .received = received_,
         .wants_claims = !will_close_ && listener_ && listener_->wants_claims()};
     if (listener_) orders.oldest = std::min(received_, listener_->oldest_claim());
-    orders.groups = holder_.gateway.queue_group_count();
+    if (!kv::is_of_application(holder_.courier.facet))
+        orders.groups = holder_.gateway.queue_group_count();
     orders.steps.reserve(steps);
     size_t bytes = 128, messages = 0;
     bool grows = false;

@@ -405,7 +405,7 @@ port::Task<Result<edge::SpanProgress>> AdminRunner::count(uint16_t database, int
 
 // One question finds the databases that have keys, because most of the 16 have none.
 port::Task<Result<AdminRunner::Size>> AdminRunner::size_of(users::Application application) {
-    const edge::SpanProgress used = CO_TRY(co_await count(0, 1));
+    const edge::SpanProgress used = CO_TRY(co_await count(application.database, 1));
     const auto databases = databases_of(application);
     Size size;
     for (const uint16_t database : databases) {

@@ -154,12 +154,17 @@ public:
 
 private:
     // Returns for each group the indexes of the blobs that may have chunks there.
-    static std::map<size_t, std::vector<size_t>> by_group(const file::PendingWork& pending_work) {
+    std::map<size_t, std::vector<size_t>> by_group(const file::PendingWork& pending_work) const {
         std::map<size_t, std::vector<size_t>> places;
         for (size_t i = 0; i < pending_work.garbage.size(); ++i) {
             const auto [blob, bytes] = pending_work.garbage[i].extent;
-            const size_t groups = pending_work.striping.groups_of(blob);
-            const size_t used = bytes == 0 ? groups : std::min(chunk::chunks_in(bytes), groups);
+            // The chunks of a deleted application have gone with its groups.
+            if (const uint16_t own = pending_work.striping.application_of(blob);
+                own && !gateway_.has_own_keyspace(own))
+                continue;
+            const kv::GroupRange groups = pending_work.striping.groups_of(blob);
+            const size_t used =
+                bytes == 0 ? groups.count : std::min(chunk::chunks_in(bytes), groups.count);
             for (uint64_t index = 0; index < used; ++index)
                 places[chunk::group_number({blob, index, groups})].push_back(i);
         }
@@ -173,6 +178,7 @@ private:
         is_left_.assign(garbage_.size(), false);
         has_failed_ = false;
         owed_ = groups.size();
+        if (groups.empty()) return forget_emptied();
         for (const auto& [group, places] : groups) {
             chunk::Drop drop{.horizon = pending_work.horizon};
             for (const size_t i : places)
@@ -187,7 +193,10 @@ private:
         has_failed_ |= !is_answer;
         for (size_t i = is_answer ? static_cast<size_t>(reply.integer) : 0; i < places.size(); ++i)
             is_left_[places[i]] = true;
-        if (--owed_ > 0) return;
+        if (--owed_ == 0) forget_emptied();
+    }
+
+    void forget_emptied() {
         file::ForgetGarbage forget;
         for (size_t i = 0; i < garbage_.size(); ++i)
             if (!is_left_[i]) forget.numbers.push_back(garbage_[i].number);

@@ -363,7 +363,7 @@ std::string FileSteps::key_after() const {
 }
 
 void FileSteps::write_value(DataKey key, std::function<void()> commit) {
-    upload_.emplace(files_, std::move(key), client_.user.application(), request_.path.bucket)
+    upload_.emplace(files_, std::move(key), client_.user.application(), request_.path)
         .write(request_.value)
         .then(then([commit](file::Nothing) { commit(); }));
 }
@@ -380,10 +380,12 @@ void FileSteps::put() {
     });
 }
 
-// Only a plain file that enters a bucket with default encryption passes through the gateway.
+// A plain file passes through the gateway if it enters a bucket with default encryption, or the
+// groups of another application.
 void FileSteps::copy() {
     default_key(files_, request_.target.bucket).then(then([this](const DataKey& key) {
-        if (!key) return share(0);
+        if (!key && files_.application_of(request_.path) == files_.application_of(request_.target))
+            return share(0);
         files_.ask(stat()).then(then([this, key](const file::Object& source) {
             if (file::envelope_header(source.manifest.headers)) return share(source.entry.version);
             copy_ = {
@@ -391,7 +393,7 @@ void FileSteps::copy() {
             copy_.attributes.tags = source.attributes.tags;
             copy_.cause = file::EventKind::Copy;
             download_.emplace(files_, source, Download::Range(), "", client_.user.application());
-            upload_.emplace(files_, key, client_.user.application(), request_.target.bucket);
+            upload_.emplace(files_, key, client_.user.application(), request_.target);
             copy_on();
         }));
     }));

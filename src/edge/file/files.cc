@@ -12,6 +12,7 @@
 #include "facet/queue/api.h"
 #include "facet/queue/request_batch.h"
 #include "facet/rights/check.h"
+#include "facet/sql/servers.h"
 #include "service/execute/fragments.h"
 #include "wire/errors/kinds.h"
 
@@ -22,6 +23,9 @@ constexpr size_t kHeldBytesMax = kChunksOfShard * chunk::kChunkBytes;
 constexpr size_t kReadingBytesMax = kHeldBytesMax / 2;
 // A smaller transfer counts as this many bytes, which bounds the number of commands under way.
 constexpr size_t kTransferBytesLeast = size_t{32} * 1024;
+constexpr std::string_view kOtherGroups =
+    "ERR nothing was done: one of these buckets belongs to an application with groups of its own, "
+    "so the bytes of the file would have to move. Download the file, and upload it again";
 constexpr Duration kPatience = seconds(20);
 constexpr Duration kFirstPause = milliseconds(10), kLongestPause = milliseconds(500);
 constexpr uint64_t kFirstFileStream = uint64_t{3} << 61;  // clients' stream IDs start at 1
@@ -140,10 +144,32 @@ bool Files::has_room(size_t chunks) const {
     return chunks == 0 || (chunks < kChunksOfStream && held_bytes < kHeldBytesMax);
 }
 
+// The archive of a PostgreSQL server belongs to the application of the same name.
+uint16_t Files::application_of(const file::Path& path) const {
+    if (path.bucket != sql::kBucket) return gateway_.application_named(path.bucket);
+    const size_t slash = path.key.find('/');
+    return slash == path.key.npos ? 0 : gateway_.application_named(path.key.substr(0, slash));
+}
+
+// A copy or a rename keeps the chunks, so its target must belong to the same groups.
+bool Files::changes_groups(const kv::Command& command) const {
+    if (command.facet != kv::Facet::Files || !gateway_.has_own_groups()) return false;
+    const auto differ = [this](const auto& call) {
+        return call && application_of(call->from) != application_of(call->to);
+    };
+    if (command.number == std::to_underlying(file::Call::Copy))
+        return differ(members::decode<file::Copy>(command.values[0]));
+    return command.number == std::to_underlying(file::Call::Rename) &&
+           differ(members::decode<file::Rename>(command.values[0]));
+}
+
 void Files::send(kv::Command command, Manner manner, Replied replied) {
-    if (needs_upgrade(command) && !is_upgraded())
-        return shard().post([self = anchor_.weak(), then = std::move(replied)]() mutable {
-            if (self.get()) then(kv::Reply::error(kv::kNotReleased));
+    const std::string_view refusal = needs_upgrade(command) && !is_upgraded() ? kv::kNotReleased
+                                     : changes_groups(command)                ? kOtherGroups
+                                                                              : "";
+    if (!refusal.empty())
+        return shard().post([self = anchor_.weak(), refusal, then = std::move(replied)]() mutable {
+            if (self.get()) then(kv::Reply::error(refusal));
         });
     const Duration patience =
         manner == Manner::Plain ? gateway_.options.command_timeout : kPatience;

@@ -130,6 +130,8 @@ public:
     void send_chunk(kv::Command command, Transfer transfer, Replied replied);
     port::Shard& shard() const { return gateway_.shard; }
     size_t group_count() const { return gateway_.bulk_group_count(kv::Facet::Chunks); }
+    // Returns the block of the application whose own groups store the bytes of this file, or 0.
+    uint16_t application_of(const file::Path& path) const;
     // Returns true if a stream that holds `chunks` chunks may take one more.
     bool has_room(size_t chunks) const;
 
@@ -150,6 +152,7 @@ private:
         uint16_t served_last = 0;
         size_t bytes_under_way = 0;
     };
+    bool changes_groups(const kv::Command& command) const;
     void read_settings(const std::string& bucket, Pending<BucketSettings>::Done done);
     void attempt(std::unique_ptr<Sending> sending);
     void on_outcome(std::unique_ptr<Sending> sending, kv::Reply reply);

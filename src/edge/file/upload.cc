@@ -28,11 +28,12 @@ public:
     enum class Goal : uint8_t { Room, Object, Part };
     using Done = Pending<file::Nothing>::Done;
 
-    Stream(Files& files, DataKey key, uint16_t application, std::string bucket)
+    Stream(Files& files, DataKey key, uint16_t application, const file::Path& path)
         : files_(files),
           key_(std::move(key)),
           application_(application),
-          bucket_(std::move(bucket)) {
+          owner_(files.application_of(path)),
+          bucket_(path.bucket) {
         files_.figures.uploads.add(1);
     }
     Stream(const Stream&) = delete;
@@ -70,7 +71,8 @@ private:
 
     Files& files_;
     const DataKey key_;
-    const uint16_t application_;
+    const uint16_t application_;  // of the user
+    const uint16_t owner_;        // of the groups that get the chunks, or 0
     const std::string bucket_;
     chunk::Code code_;
     size_t& of_application_ = files_.uploading_bytes[application_];
@@ -79,7 +81,7 @@ private:
     Goal goal_ = Goal::Room;
     Done done_;
     uint64_t bytes_ = 0, blob_ = 0, next_index_ = 0;
-    size_t groups_ = 0;                      // of the blob
+    kv::GroupRange groups_;                  // of the blob
     size_t under_way_ = 0, held_bytes_ = 0;  // chunks, and their bytes
     bool is_opening_ = false, is_committed_ = false;
     std::optional<file::Failure> failure_;
@@ -125,7 +127,8 @@ void Upload::Stream::fill_buffer() {
 
 bool Upload::Stream::has_chunk() const {
     if (goal_ == Goal::Room) return buffer_.size() == chunk::kChunkBytes;
-    return !buffer_.empty() && (goal_ == Goal::Part || bytes_ > file::kUnchunkedBytesMax);
+    // A small file would lie with its name, in a group that all applications share.
+    return !buffer_.empty() && (goal_ == Goal::Part || owner_ || bytes_ > file::kUnchunkedBytesMax);
 }
 
 // The callback may destroy this object.
@@ -146,7 +149,7 @@ void Upload::Stream::advance() {
 // Opens a blob. If the reply is lost, the unused blob is deleted when its lease expires.
 void Upload::Stream::open() {
     if (std::exchange(is_opening_, true)) return;
-    const file::OpenBlob call{files_.group_count(), bucket_};
+    const file::OpenBlob call{files_.group_count(), bucket_, owner_};
     files_.send(Files::with_premise(file::command_of(call), premise), Files::Manner::Patient,
                 [self = anchor_.weak(), &files = files_](const kv::Reply& reply) {
                     const auto opened = file::read<file::Opened>(reply);
@@ -230,8 +233,8 @@ void Upload::Stream::commit(const Question& question,
                 });
 }
 
-Upload::Upload(Files& files, DataKey key, uint16_t application, std::string bucket)
-    : stream_(std::make_unique<Stream>(files, std::move(key), application, std::move(bucket))) {}
+Upload::Upload(Files& files, DataKey key, uint16_t application, const file::Path& path)
+    : stream_(std::make_unique<Stream>(files, std::move(key), application, path)) {}
 
 Upload::~Upload() = default;
 

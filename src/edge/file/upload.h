@@ -21,7 +21,7 @@ class Upload {
 public:
     // `application` is that of the user, for its turn in Files::send(). Large chunks get the code
     // of `bucket`.
-    Upload(Files& files, DataKey key, uint16_t application = 0, std::string bucket = {});
+    Upload(Files& files, DataKey key, uint16_t application = 0, const file::Path& path = {});
     Upload(const Upload&) = delete;
     ~Upload();
 

@@ -129,7 +129,12 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
     call.wants_version = true;
     const bool has_condition =
         request.header("if-match") || (request.changes() && request.header("if-none-match"));
-    if (has_condition && calls.gateway().is_of_ap(*key)) co_return problem(422, kNoConditions);
+    const auto given = request.query.find("db");
+    const uint64_t database = given == request.query.end() || request.user.application() != 0
+                                  ? request.user.application()
+                                  : http::number_of(given->second).value_or(0);
+    if (has_condition && calls.gateway().is_of_ap(*key, static_cast<uint16_t>(database)))
+        co_return problem(422, kNoConditions);
     refusal = add_conditions(calls.cluster(), request, call, set);
     if (refusal) co_return std::move(*refusal);
     if (put)

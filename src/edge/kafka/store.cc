@@ -35,7 +35,7 @@ kafka::Fault fault_of(const kv::Reply& reply) {
 }
 
 Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::StreamId stream,
-                  std::optional<Duration> timeout)
+                  std::optional<Duration> timeout, std::span<const execute::Demand> demands)
     : store_(store),
       number_(++store.last_number_),
       began_(store.gateway_.now()),
@@ -53,14 +53,16 @@ Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::Stre
         gateway.command_budget.charge(bytes);
         gateway.reply_budget.asked();
         gateway.strategy.execute(
-            {std::move(commands[i]), {}, timeout.value_or(gateway.options.command_timeout), stream},
+            {std::move(commands[i]), demands.empty() ? execute::Demand() : demands[i],
+             timeout.value_or(gateway.options.command_timeout), stream},
             [owner = gateway.anchor.weak(), self = anchor_.weak(), bytes, i,
              is_alone = i == 0 && store.sent_.size() == 1](execute::Outcome outcome) {
                 if (!owner.get()) return;
                 owner.get()->command_budget.release(bytes);
                 owner.get()->reply_budget.answered(outcome.reply.content_bytes());
                 if (!self.get() || self.get()->owed_ == 0) return;
-                if (outcome.reply.kind != kv::Reply::Kind::Error && outcome.evidence.leader)
+                if (outcome.reply.kind != kv::Reply::Kind::Error && outcome.evidence.leader &&
+                    !outcome.evidence.is_bounded)
                     self.get()->store_.round_trip_.note(owner.get()->now() - self.get()->began_,
                                                         is_alone);
                 self.get()->replies_[i] = std::move(outcome.reply);
@@ -117,6 +119,13 @@ public:
     bool is_heard() const {
         return subscription_ && !subscription_->parts().empty() && subscription_->is_open();
     }
+    // Requires: is_heard().
+    dial::Token::Mark last_heard() const {
+        const KeyspaceId part = subscription_->parts().front().id;
+        const feed::Position next = subscription_->reached(part);
+        return {catalogue::Keyspace{.id = part}.group(),
+                LogIndex(next.entry.value - (next.ordinal == 0 && next.entry))};
+    }
     void ring_all() {
         for (const auto& [place, wait] : waits)
             wait->ring(facet_);
@@ -139,6 +148,12 @@ private:
     const kv::Facet facet_;
     std::optional<feed::Subscription> subscription_;
 };
+
+std::optional<dial::Token::Mark> KafkaNotifications::last_heard(kv::Facet facet) const {
+    const auto found = keyspaces_.find(facet);
+    if (found == keyspaces_.end() || !found->second->is_heard()) return std::nullopt;
+    return found->second->last_heard();
+}
 
 Wait::Wait(KafkaNotifications& kafka_notifications, uint64_t owner, bool has_ended)
     : notifications_(kafka_notifications),

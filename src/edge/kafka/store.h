@@ -18,11 +18,12 @@ kafka::Fault fault_of(const kv::Reply& reply);
 
 class Store {
 public:
-    // Commands in flight. Await replies() once. This object must outlive that task.
+    // Commands in flight. Await replies() once. This object must outlive that task. `demands` is
+    // empty, or has one demand for each command.
     class Sent {
     public:
         Sent(Store& store, std::vector<kv::Command> commands, execute::StreamId stream,
-             std::optional<Duration> timeout);
+             std::optional<Duration> timeout, std::span<const execute::Demand> demands = {});
         ~Sent() { store_.sent_.erase({number_, this}); }
         port::Task<std::vector<kv::Reply>> replies();
 
@@ -119,6 +120,9 @@ public:
     explicit KafkaNotifications(edge::Gateway& gateway);
     ~KafkaNotifications();
 
+    // Returns the last entry of this group whose notifications have all arrived, unless the door
+    // does not hear that group now.
+    std::optional<dial::Token::Mark> last_heard(kv::Facet facet) const;
     // Ends the present waits of a connection.
     void end_waits(uint64_t owner);
     // Ends all waits, also later ones.

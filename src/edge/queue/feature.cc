@@ -1,5 +1,6 @@
 // The gateway's part of the commands on queues. They go to the group of their queue, and QUEUE.TAKE
 // with WAIT blocks until that group sends a notification about the queue.
+#include "edge/queue/groups/owners.h"
 #include "edge/queue/groups/placed.h"
 #include "edge/queue/groups/streams.h"
 #include "edge/shared/client.h"
@@ -56,7 +57,7 @@ void start_host_deletion(Client& client, kv::Command&& command, Show show) {
 class QueueFeature final : public Feature {
 public:
     explicit QueueFeature(Gateway& gateway)
-        : directory(gateway), streams_(gateway, *this, directory) {}
+        : directory(gateway), gateway_(gateway), streams_(gateway, *this, directory) {}
 
     edge_queue::Directory directory;
 
@@ -72,9 +73,10 @@ private:
         const auto wait_ms = queue::read_request(command)->wait_ms;
         if (!wait_ms) return std::nullopt;
         const Bytes& name = command.values[0];
-        return NotificationKey{
-            queue::notification_of_queue(name.view()), *wait_ms,
-            queue::facet_of(directory.cached(name).value_or(queue::QueueLocation()).group)};
+        kv::Facet facet = edge_queue::owner_of(gateway_, command);
+        if (const auto place = directory.cached(name); place && facet == kv::Facet::Queues)
+            facet = queue::facet_of(place->group);
+        return NotificationKey{queue::notification_of_queue(name.view()), *wait_ms, facet};
     }
     bool intercepts(const execute::Request& request) const override {
         return streams_.wants(request);
@@ -87,6 +89,7 @@ private:
         return edge_queue::make_script_placer(gateway);
     }
 
+    Gateway& gateway_;
     edge_queue::Streams streams_;
 };
 

@@ -157,7 +157,8 @@ void Tracker::turn_on(Client& client, Options wanted,
     if (!client.gateway.about.feed || !client.gateway.about.feed->is_released())
         return client.refuse(kv::kNotReleased);
     for (const Bytes& prefix : wanted.prefixes)
-        if (client.gateway.is_of_ap(prefix.view())) return client.refuse(edge::kApTellsNoChanges);
+        if (client.gateway.is_of_ap(prefix.view(), client.stored_database()))
+            return client.refuse(edge::kApTellsNoChanges);
     std::string error = contradiction(wanted);
     if (error.empty())
         error = client.tracker ? client.tracker->conflict(wanted) : overlap({}, wanted.prefixes);

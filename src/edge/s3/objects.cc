@@ -76,7 +76,7 @@ port::Task<Checked<Copied>> rewrite(S3Call& call, const Source& source, Target t
     for (const file::Header& old : checksum_headers(commit.headers))
         std::erase(commit.headers, old);
     CO_TRY(call.expect_bucket());
-    edge::Upload upload(call.files, target.key, call.application(), call.path().bucket);
+    edge::Upload upload(call.files, target.key, call.application(), call.path());
     const s3::Range whole{0, source.object.entry.bytes};
     const auto summary = CO_TRY(co_await pass_on(call, source, whole, algorithm, upload));
     commit.etag = target.etag_of(summary.md5);
@@ -90,11 +90,13 @@ port::Task<Checked<Copied>> rewrite(S3Call& call, const Source& source, Target t
     co_return Copied{std::move(written), summary.checksum};
 }
 
-// A copy needs other bytes for another kind of encryption, and reads them for another checksum.
+// A copy needs other bytes for other groups or another kind of encryption, and reads them for
+// another checksum.
 Checked<bool> can_share_chunks(const S3Call& call, const Source& source, const Target& target) {
     const auto algorithm = TRY(algorithm_in(call.request));
     const auto checksum = object_checksum(source.object.manifest.headers);
     return source.encryption.kind == target.encryption.kind &&
+           call.files.application_of(source.path) == call.files.application_of(call.path()) &&
            (!algorithm || (checksum && checksum->algorithm == *algorithm));
 }
 
@@ -141,7 +143,7 @@ Served put_object(S3Call& call) {
     s3::Payload payload = CO_TRY(call.payload());
     CO_TRY(call.expect_bucket());
     const Target target = CO_TRY(new_target(call));
-    edge::Upload upload(call.files, target.key, call.application(), call.path().bucket);
+    edge::Upload upload(call.files, target.key, call.application(), call.path());
     const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));
     commit.etag = target.etag_of(summary.md5);
     http::Pairs fields{{"ETag", in_quotes(commit.etag)}};

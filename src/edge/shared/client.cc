@@ -157,7 +157,8 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
             return refuse_busy();
         if (!fits_quota(spec)) return refuse(rights::kOverQuota);
     }
-    auto translated = kv::translate(spec, request, stored_database(), gateway.limits(user));
+    auto translated =
+        kv::translate(spec, request, stored_database(), gateway.limits(user, stored_database()));
     if (auto* refused = std::get_if<Refused>(&translated)) return refuse_with(refused->reply());
     auto& [command, show] = std::get<kv::Translated>(translated);
     if (follows_slots && !identity && fence.empty() && !request_wish_) [[unlikely]]

@@ -55,16 +55,33 @@ struct Context {
         const uint32_t own = user.account->user.application.script_ms;
         return own != 0 ? own : std::max(all / 15, std::min(all, 1000U));
     }
-    kv::TranslateLimits limits(const User& user) const {
-        return {options.key_bytes_max, options.value_bytes_max,
-                databases_of(user),    script_ms_of(user),
-                user.reads_only,       user.script_rights(),
-                user.shown_name(),     user.account ? user.account->user.serial : 0,
+    // `database` is that of the command. An administrator cannot move keys out of the keyspace of
+    // an application, because they would lie in the wrong group.
+    kv::TranslateLimits limits(const User& user, uint16_t database = 0) const {
+        const bool visits = user.application() == 0 && has_own_keyspace(database);
+        return {options.key_bytes_max,
+                options.value_bytes_max,
+                visits ? uint16_t{1} : databases_of(user),
+                script_ms_of(user),
+                user.reads_only,
+                user.script_rights(),
+                user.shown_name(),
+                user.account ? user.account->user.serial : 0,
                 user.application()};
     }
-    bool is_of_ap(std::string_view key) const { return about.is_of_ap && about.is_of_ap(key); }
+    bool has_own_keyspace(uint16_t database) const {
+        return is_application_database(database) && !own_keyspace_of(database).empty();
+    }
+    // Returns the name of the keyspace of the application with this database, if it has one.
+    std::string own_keyspace_of(uint16_t database) const;
+    // Returns the block of this application if it has groups of its own, and otherwise 0.
+    uint16_t application_named(std::string_view name) const;
+    bool has_own_groups() const;  // of any application
+    bool is_of_ap(std::string_view key, uint16_t database) const {
+        return about.is_of_ap && about.is_of_ap(key) && !has_own_keyspace(database);
+    }
     bool names_ap_key(const kv::Command& command) const {
-        const auto is_ap = [this](const Bytes& key) { return is_of_ap(key.view()); };
+        const auto is_ap = [&](const Bytes& key) { return is_of_ap(key.view(), command.database); };
         return command.facet == kv::Facet::None && std::ranges::any_of(command.keys, is_ap);
     }
     // Returns over how many groups new topics (kv::Facet::Log) or new files (Chunks) are spread.

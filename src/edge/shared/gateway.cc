@@ -386,6 +386,19 @@ size_t Context::bulk_group_count(kv::Facet kind) const {
     return about.feed ? about.feed->layout().bulk_group_count(kind) : kv::kBulkGroupsLeast;
 }
 
+std::string Context::own_keyspace_of(uint16_t database) const {
+    const auto* own = about.feed ? about.feed->layout().routes().of_application(database) : nullptr;
+    return own ? own->name : std::string();
+}
+
+uint16_t Context::application_named(std::string_view name) const {
+    return about.feed ? about.feed->layout().application_named(name) : 0;
+}
+
+bool Context::has_own_groups() const {
+    return about.feed && !about.feed->layout().applications().empty();
+}
+
 size_t Context::queue_group_count() const {
     return about.feed ? about.feed->layout().queue_group_count() : 0;
 }

@@ -5,6 +5,7 @@
 #include "edge/topic/topics.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic_commands/sources.h"
+#include "service/feed/channel.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge {
@@ -148,6 +149,8 @@ Result<topic::Change> Topics::plan(const Order& order, const TopicPtr& before) c
     TRY(check_partitions(after.partitions, present, is_upgraded()));
     if (!before || before->settings != after.settings)
         TRY(check_settings(after.settings, is_upgraded()));
+    if (const uint16_t own = before ? 0 : application_of(after.name))
+        after.striping = kv::Striping::of_application(own);
     if (after.partitions > present)
         after.striping.widen(present, gateway_.bulk_group_count(kv::Facet::Log));
     after.inherited =
@@ -183,10 +186,12 @@ void Topics::remove_unlisted(std::unique_ptr<Changing> changing) {
     const std::string name = changing->rest().front().name;
     std::vector<kv::Facet> groups;
     std::vector<kv::Command> questions;
-    for (size_t i = 0; i < gateway_.bulk_group_count(kv::Facet::Log); ++i)
-        if (gateway_.about.feed && gateway_.about.feed->leader_of(topic::log_group(i)))
-            questions.push_back(
-                topic::command_of(groups.emplace_back(topic::log_group(i)), topic::List{name, 1}));
+    if (gateway_.about.feed)
+        for (const auto& [facet, holder] : gateway_.about.feed->layout().routes().facets)
+            if (kv::is_log(facet) && (!kv::is_of_application(facet) ||
+                                      kv::application_of(facet) == application_of(name)))
+                questions.push_back(
+                    topic::command_of(groups.emplace_back(facet), topic::List{name, 1}));
     run(std::move(questions),
         [this, name, groups, own = std::move(changing)](auto replies) mutable {
             if (!replies) return own->give_up(replies.error());

@@ -155,6 +155,7 @@ TopicPtr Topics::cached(std::string_view name) const {
 std::optional<kv::Striping> Topics::likely_striping(std::string_view name) const {
     if (name == topic::kOffsetsTopic) return std::nullopt;
     if (const auto found = cache_.find(name); found != cache_.end()) return found->second->striping;
+    if (const uint16_t own = application_of(name)) return kv::Striping::of_application(own);
     if (gateway_.bulk_group_count(kv::Facet::Log) == kv::kBulkGroupsLeast) return kv::Striping();
     return std::nullopt;
 }

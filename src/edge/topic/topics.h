@@ -45,6 +45,10 @@ public:
     // Returns the striping of a topic if it can be guessed without a request. The guess may be out
     // of date. A wrong group does nothing, and refuses with UnknownPartition.
     std::optional<kv::Striping> likely_striping(std::string_view name) const;
+    // Returns the block of the application whose own groups get a new topic of this name, or 0.
+    uint16_t application_of(std::string_view name) const {
+        return name.contains('.') ? gateway_.application_named(name.substr(0, name.find('.'))) : 0;
+    }
     // Asks the leader of the list. The result has the order of `names`, with null for a topic that
     // does not exist.
     void look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>> done);

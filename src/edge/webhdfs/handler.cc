@@ -271,7 +271,7 @@ port::Task<Answered<>> create_file(const Visit& visit) {
     auto key = co_await edge::default_key(visit.tree.files(), place.bucket);
     if (!key) co_return problem_of(key.error(), place);
     edge::Upload upload(visit.tree.files(), std::move(*key), visit.tree.application(),
-                        place.bucket);
+                        {place.bucket, place.key});
     for (;;) {
         auto piece = co_await visit.exchange.read();
         if (!piece) co_return problem(HdfsError::Failed, piece.error().context);

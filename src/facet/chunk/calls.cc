@@ -15,8 +15,8 @@ uint32_t checksum_of(ChunkAddress place, std::string_view content) {
 }  // namespace
 
 size_t group_number(ChunkAddress place) {
-    return (stable_hash(members::encode(ChunkAddress{place.blob}).view()) + place.index) %
-           place.groups;
+    const uint64_t start = stable_hash(members::encode(ChunkAddress{place.blob}).view());
+    return place.groups.first + (start + place.index) % place.groups.count;
 }
 
 Bytes seal(ChunkAddress place, BytesBuilder content) {

@@ -26,12 +26,12 @@ enum class Call : int16_t {
 
 struct ChunkAddress {
     uint64_t blob = 0, index = 0;
-    // The number of groups over which the blob is spread. @files records it, and it is not sent.
-    size_t groups = kv::kBulkGroupsLeast;
+    // The groups over which the blob is spread. @files records them, and they are not sent.
+    kv::GroupRange groups{};
     WIRE_FIELDS(blob, index)
 };
 
-// Requires: number < kv::kBulkGroupsMax.
+// Requires: as kv::bulk_group().
 constexpr kv::Facet group(size_t number) { return kv::bulk_group(kv::Facet::Chunks, number); }
 // Returns the group that stores a chunk. Consecutive chunks go to consecutive groups.
 size_t group_number(ChunkAddress place);

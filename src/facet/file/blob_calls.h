@@ -29,8 +29,9 @@ struct OpenBlob {
     static constexpr Call kCall = Call::OpenBlob;
     using Answer = Opened;
     uint64_t groups = kv::kBulkGroupsLeast;
-    std::string bucket{};  // whose code the answer has
-    WIRE_FIELDS(groups, bucket)
+    std::string bucket{};      // whose code the answer has
+    uint64_t application = 0;  // the block of the application whose groups get the blob, or 0
+    WIRE_FIELDS(groups, bucket, application)
 };
 // Turns an open blob into garbage. Does nothing if the blob is not open.
 struct AbandonBlob {

@@ -30,10 +30,10 @@ struct ReadCodes {
 
 struct UsedBlob {
     Extent extent{};
-    uint64_t groups = 0;
+    kv::GroupRange groups{};
     chunk::Code code{};      // of the bucket
     bool is_shared = false;  // another bucket may use it too
-    WIRE_FIELDS(extent, groups, code, is_shared)
+    WIRE_FIELDS(extent, groups.count, code, is_shared, groups.first)
 };
 struct BlobCursor {
     std::string bucket{}, element{};

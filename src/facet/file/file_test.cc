@@ -70,7 +70,7 @@ TEST_F(Objects, ABlobKeepsItsGroupsAndLaterBlobsNeverGetFewer) {
     put("k", "content");
     const kv::Striping striping = ask(Stat{{"b", "k"}}).value().striping;
     for (const auto& [blob, groups] : blobs)
-        EXPECT_EQ(striping.groups_of(blob), groups);
+        EXPECT_EQ(striping.groups_of(blob).count, groups);
     EXPECT_EQ(refusal(OpenBlob{kv::kBulkGroupsMax + 1}), Refusal::Invalid);
 }
 

@@ -56,13 +56,21 @@ kv::Striping striping_of(Store& store) {
 }
 
 FileOutcome<Opened> open_blob(Store& store, const OpenBlob& call) {
-    if (call.groups > kv::kBulkGroupsMax) return refuse(Refusal::Invalid);
-    const uint64_t blob = store.new_id(), era = store.run().context.era;
+    if (call.groups > kv::kBulkGroupsMax ||
+        (call.application != 0 && !is_application_database(call.application)))
+        return refuse(Refusal::Invalid);
+    const uint64_t era = store.run().context.era;
+    uint64_t blob = store.new_id();
+    kv::Striping striping = striping_of(store);
+    bool has_changed = striping.widen(blob, call.groups);
+    if (call.application != 0) has_changed |= striping.mark(blob);
+    if (has_changed) store.put_as(key_of(Table::Striping), striping);
+    if (striping.is_marked(blob))
+        store.head.last_id = blob =
+            kv::Striping::marked(blob, static_cast<uint16_t>(call.application));
     store.put_as(key_of(Table::Open, blob), Open{era});
     kv::begin_lease(store.run(), key_of(Table::Open, blob), kBlobLeaseMs, era);
     if (store.head.totals.open_blobs++ == 0) store.head.open_from = blob;
-    kv::Striping striping = striping_of(store);
-    if (striping.widen(blob, call.groups)) store.put_as(key_of(Table::Striping), striping);
     const auto bucket = store.bucket(call.bucket);
     return Opened{.blob = blob,
                   .striping = std::move(striping),

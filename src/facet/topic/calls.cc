@@ -10,12 +10,15 @@ namespace asterias::topic {
 
 // Partitions that were added after the cluster had grown go to the new groups first.
 kv::Facet group_of(std::string_view topic, const kv::Striping& striping, int32_t index) {
-    const auto [from, groups] = striping.step_of(static_cast<uint64_t>(index));
-    const uint64_t old_groups = from == 0 ? 0 : std::min(striping.groups_of(from - 1), groups);
+    const uint64_t from = striping.step_of(static_cast<uint64_t>(index)).from;
+    const auto [groups, first] = striping.groups_of(static_cast<uint64_t>(index));
+    const uint64_t old_groups =
+        from == 0 ? 0 : std::min(striping.groups_of(from - 1).count, groups);
     const uint64_t new_groups = groups - old_groups;
     const uint64_t turn = (static_cast<uint64_t>(index) - from) % groups;
     const uint64_t place = stable_hash(topic) + turn;
-    return log_group(turn < new_groups ? old_groups + place % new_groups : place % old_groups);
+    return log_group(first +
+                     (turn < new_groups ? old_groups + place % new_groups : place % old_groups));
 }
 
 std::map<kv::Facet, int32_t> Topic::groups() const {

@@ -47,7 +47,7 @@ struct Partition {
     WIRE_FIELDS(topic, index)
 };
 
-// Requires: number < kv::kBulkGroupsMax.
+// Requires: as kv::bulk_group().
 constexpr kv::Facet log_group(size_t number) { return kv::bulk_group(kv::Facet::Log, number); }
 // Requires: index >= 0.
 kv::Facet group_of(std::string_view topic, const kv::Striping& striping, int32_t index);

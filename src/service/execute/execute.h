@@ -24,6 +24,8 @@ struct Wish {
     std::optional<dial::Token> token{};  // its reads see at least this
     // If a string has siblings, a SET or DEL replaces only the values that came with this context.
     Bytes context{};
+    // A near replica may also answer the call of a facet. Only code that knows the call sets this.
+    bool covers_facets = false;
 };
 
 // How consistent the answer has to be.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/catalogue/applications.h"
 #include "core/catalogue/units.h"
 
 namespace asterias::feed {
@@ -47,8 +48,11 @@ Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
       queue_groups_(catalogue::queue_group_count(known)),
       level_(known.level) {
     using enum catalogue::Tenure;
-    for (const router::Keyspace& owner : routes_.keyspaces)
+    for (const router::Keyspace& owner : routes_.keyspaces) {
         parts_[owner.id];
+        if (const auto own = catalogue::application_in(owner.name))
+            applications_.emplace(own->name, own->block);
+    }
     for (const auto& [facet, own] : routes_.facets)
         parts_[own.id];
     for (const catalogue::Keyspace& k : known.keyspaces) {
@@ -74,7 +78,9 @@ std::vector<Part> Layout::parts_of(const Selection& selection) const {
     std::vector<Part> found;
     for (const router::Keyspace& one : routes_.keyspaces) {
         const bool may_hold = is_one ? one.id == routes_.of(text).id
-                                     : one.id == catalogue::kDefault || one.name.starts_with(text);
+                              : one.application
+                                  ? selection.filter.kind == Filter::Kind::Names
+                                  : one.id == catalogue::kDefault || one.name.starts_with(text);
         if (selection.keyspace.empty() ? may_hold : one.name == selection.keyspace)
             std::ranges::copy_if(parts_.at(one.id), std::back_inserter(found),
                                  [&](const Part& part) { return !is_key || part.slots.has(slot); });

@@ -69,6 +69,15 @@ public:
         return kind == kv::Facet::Log ? log_groups_ : chunk_groups_;
     }
     size_t queue_group_count() const { return queue_groups_; }
+    const router::Catalogue& routes() const { return routes_; }
+    // Returns the block of this application if it has groups of its own, and otherwise 0.
+    uint16_t application_named(std::string_view name) const {
+        const auto found = applications_.find(name);
+        return found == applications_.end() ? 0 : found->second;
+    }
+    // The blocks of all such applications, by name.
+    using Applications = std::map<std::string, uint16_t, std::less<>>;
+    const Applications& applications() const { return applications_; }
     kv::Level level() const { return level_; }
     // Only a newer catalogue can have it.
     bool is_future(KeyspaceId part) const { return part >= next_; }
@@ -83,6 +92,7 @@ private:
     router::Catalogue routes_;
     std::map<KeyspaceId, std::vector<Part>> parts_;  // by owner, ascending
     std::map<KeyspaceId, KeyspaceId> owners_;        // by part
+    Applications applications_;
     KeyspaceId next_;
     size_t log_groups_ = kv::kBulkGroupsLeast, chunk_groups_ = kv::kBulkGroupsLeast;
     size_t queue_groups_ = 0;

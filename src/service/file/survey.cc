@@ -113,9 +113,9 @@ private:
         for (const file::Extent& extent : object.manifest.extents) {
             if (lost_blobs_.contains(extent.blob)) co_return false;
             if (!lost_blobs_.empty()) continue;
-            const size_t groups = object.striping.groups_of(extent.blob);
+            const kv::GroupRange groups = object.striping.groups_of(extent.blob);
             uint64_t bytes = 0;
-            for (uint64_t i = 0; i < std::min(chunk::chunks_in(extent.bytes), groups); ++i) {
+            for (uint64_t i = 0; i < std::min(chunk::chunks_in(extent.bytes), groups.count); ++i) {
                 const kv::Reply reply =
                     CO_TRY(co_await ask(chunk::weigh({extent.blob, i, groups})));
                 if (reply.kind == kv::Reply::Kind::Bulk)

@@ -205,7 +205,8 @@ port::Task<Result<std::vector<Mender::Job>>> Mender::plan(GroupId group,
         for (size_t i = 0; i < std::min(flags.size(), names.all.size()); ++i)
             if (flags[i] == 1) found.insert(names.all[i].fragment.nonce);
     }
-    const Goal goal = goal_of_files(*access_.catalogue());
+    const Goal goal = goal_of_chunks(*access_.catalogue(), group);
+    const Holders holders = under_goal(sight_.holders, *access_.catalogue(), goal);
     std::vector<Job> jobs;
     for (const chunk::Row& row : rows) {
         const chunk::Stripe stripe = row.stripe.value_or(chunk::Stripe());
@@ -213,7 +214,7 @@ port::Task<Result<std::vector<Mender::Job>>> Mender::plan(GroupId group,
         for (size_t i = 0; i < is_there.size(); ++i)
             is_there[i] = found.contains(stripe.fragments[i].nonce);
         const chunk::Code code = wanted.value_or(stripe.wanted);
-        jobs.push_back({row, plan_for(row, is_there, code, sight_.holders, goal), code, is_there});
+        jobs.push_back({row, plan_for(row, is_there, code, holders, goal), code, is_there});
     }
     if (std::ranges::none_of(jobs, [](const Job& job) { return job.plan.is_degraded; }))
         co_return jobs;
@@ -340,8 +341,8 @@ port::Task<Result<>> Mender::convert(file::UsedBlob blob) {
         if (row.stripe) return row.stripe->wanted == blob.code;
         return blob.code.is_log() || row.bytes < access_.options().striped_bytes_min;
     };
-    for (uint64_t index = 0; index < std::min(chunk::chunks_in(blob.extent.bytes), blob.groups);
-         ++index) {
+    for (uint64_t index = 0;
+         index < std::min(chunk::chunks_in(blob.extent.bytes), blob.groups.count); ++index) {
         const chunk::ChunkAddress first{blob.extent.blob, index, blob.groups};
         const GroupId group = access_.group_of(chunk::group(chunk::group_number(first)));
         for (std::optional call = chunk::ListRows{first, true}; call && group;) {

@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/fragments.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/regions.h"
@@ -21,12 +22,14 @@ std::string mebibytes_text(uint64_t bytes) {
 // The rows must keep their majority through as many failures as the fragments survive.
 uint32_t replicas_for(chunk::Code code) { return 2 * uint32_t{code.parity} + 1; }
 
-Result<> check_code(const catalogue::Catalogue& known, chunk::Code code) {
+Result<> check_code(const catalogue::Catalogue& known, const std::string& bucket,
+                    chunk::Code code) {
     if (known.level < kv::Level::Histories)
         return fail(Errc::Conflict,
                     "codes need all nodes at this version. First run asterias upgrade finalize");
     TRY(site::expect_primary(known));
-    return check_nodes(code, nodes_for(known, goal_of_files(known)));
+    const catalogue::Keyspace* own = catalogue::find_application(known, bucket);
+    return check_nodes(code, nodes_for(known, goal_of(known, own ? own->name : "@files")));
 }
 
 // Chunk groups that are created later take the number of replicas from the first one.
@@ -37,7 +40,7 @@ port::Task<Result<>> add_replicas(node::ClusterAccess& access, uint32_t copies) 
         catalogue::Catalogue next = known;
         for (const catalogue::Keyspace& own : known.keyspaces)
             if ((own.facet() == kv::Facet::Files || kv::is_chunks(own.facet())) &&
-                own.copies < copies)
+                own.copies < copies && nodes_for(known, goal_of(known, own.name)) >= copies)
                 next = TRY(with_copies(next, own.name, copies));
         return next;
     };
@@ -133,7 +136,7 @@ port::Task<Result<Status>> describe(node::ClusterAccess& access) {
 port::Task<Result<std::string>> set_code(node::ClusterAccess& access, std::string bucket,
                                          std::string name) {
     const chunk::Code code = CO_TRY(code_named(name));
-    CO_TRY(check_code(*access.catalogue(), code));
+    CO_TRY(check_code(*access.catalogue(), bucket, code));
     kv::Command change = file::command_of(file::SetCode{bucket, code});
     const kv::Reply reply = CO_TRY(co_await access.ask_facet(std::move(change), kGroupTime));
     if (reply.kind != kv::Reply::Kind::Bulk)

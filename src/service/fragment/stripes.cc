@@ -78,8 +78,21 @@ port::Task<Result<execute::Outcome>> ask_group(node::ClusterAccess& access, Grou
     co_return std::move(*outcome);
 }
 
-Goal goal_of_files(const catalogue::Catalogue& known) {
-    return goal_of(known, kv::keyspace_name(kv::Facet::Files));
+Goal goal_of_chunks(const catalogue::Catalogue& known, GroupId group) {
+    const catalogue::Keyspace* keyspace = known.of(group);
+    return goal_of(known, keyspace ? keyspace->name : kv::keyspace_name(kv::Facet::Files));
+}
+
+Holders under_goal(Holders holders, const catalogue::Catalogue& known, const Goal& goal) {
+    // If too few nodes are allowed, the fragments stay where they are, and keep their parity.
+    const bool can_leave = nodes_for(known, goal) >= catalogue::kUsualCopies;
+    for (Holder& holder : holders)
+        if (const catalogue::Member* member = known.find(holder.node);
+            !member || !may_hold(*member, goal)) {
+            holder.accepts = false;
+            holder.is_active &= !can_leave;
+        }
+    return holders;
 }
 
 port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, GroupId group,
@@ -138,17 +151,14 @@ Stripes::Stripes(node::ClusterAccess& access, Registry& registry, Store store_he
 Holders Stripes::holders() const {
     const node::CataloguePtr known = access_.catalogue();
     const auto vacated = fragment_use_of(*known).value_or(catalogue::FragmentUse()).vacated;
-    const Goal goal = goal_of_files(*known);
-    // If too few nodes are allowed, the fragments stay where they are, and keep their parity.
-    const bool can_leave = nodes_for(*known, goal) >= catalogue::kUsualCopies;
     Holders all;
     for (const catalogue::Member& member : known->nodes) {
         const auto resting = no_writes_until_.find(member.node);
         all.push_back(
             {.node = member.node,
              .zone = member.zone,
-             .is_active = can_leave ? may_hold(member, goal) : member.active(),
-             .accepts = may_hold(member, goal) && is_reachable(access_, member.node) &&
+             .is_active = member.active(),
+             .accepts = member.active() && is_reachable(access_, member.node) &&
                         std::ranges::count(vacated, member.node) == 0 &&
                         (resting == no_writes_until_.end() || resting->second <= access_.now()),
              .region = member.region});
@@ -228,13 +238,13 @@ port::Task<Result<kv::Reply>> Stripes::place(kv::Command put, chunk::Code wanted
     int failures = 0;
     co_await writes_.take(access_.shard());
     while (!change.stripe && failures < kPlacementsTried && !access_.closing()) {
-        const Holders nodes = holders();
+        const Goal goal = goal_of_chunks(*access_.catalogue(), chunk.group);
+        const Holders nodes = under_goal(holders(), *access_.catalogue(), goal);
         const chunk::Stripe empty{
             .generation = 1, .code = possible_code(nodes, wanted), .wanted = wanted};
         if (empty.code.is_log() || access_.catalogue()->level < kv::Level::Histories) break;
-        auto written = co_await write(
-            chunk, put.values.back(), empty,
-            choose(nodes, chunk.place, empty.code, goal_of_files(*access_.catalogue())));
+        auto written = co_await write(chunk, put.values.back(), empty,
+                                      choose(nodes, chunk.place, empty.code, goal));
         if (written)
             change.stripe = std::move(*written);
         else
@@ -273,9 +283,11 @@ port::Task<Result<>> Stripes::change(GroupId group, chunk::Row row, Plan plan, c
         chunk::Stripe next = recodes ? chunk::Stripe{.code = plan.code} : row.stripe.value();
         next.generation = change.generation;
         next.wanted = wanted;
-        if (recodes)
-            plan.targets =
-                choose(holders(), row.place, plan.code, goal_of_files(*access_.catalogue()));
+        if (recodes) {
+            const Goal goal = goal_of_chunks(*access_.catalogue(), group);
+            plan.targets = choose(under_goal(holders(), *access_.catalogue(), goal), row.place,
+                                  plan.code, goal);
+        }
         if (plan.targets.size() != next.code.width())
             co_return fail(Errc::Unavailable, "too few nodes accept fragments");
         next = CO_TRY(co_await write(chunk, stored, next, plan.targets));

@@ -27,7 +27,10 @@ port::Task<Result<execute::Outcome>> ask_group(node::ClusterAccess& access, Grou
 kv::Command chunk_call(chunk::Call call, const auto& argument) {
     return kv::typed_call(kv::Facet::Chunks, call, argument);
 }
-Goal goal_of_files(const catalogue::Catalogue& known);
+// Returns the goal of the fragments whose rows this group has.
+Goal goal_of_chunks(const catalogue::Catalogue& known, GroupId group);
+// Closes the holders that the goal forbids.
+Holders under_goal(Holders holders, const catalogue::Catalogue& known, const Goal& goal);
 port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, GroupId group,
                                                    chunk::ListRows call);
 // Returns the call for the next page, if there is one.

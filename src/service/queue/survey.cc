@@ -72,18 +72,20 @@ std::string queues_with(const std::vector<QueueFigures>& queues,
     });
 }
 
-// Returns the queues whose names begin with `prefix`, but at most kQueuesSurveyedMax + 1.
-port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& access,
-                                                            std::string prefix) {
-    std::vector<QueueFigures> queues;
-    while (queues.size() <= kQueuesSurveyedMax) {
+// Adds the queues of one owner. `queues` outlives the task.
+port::Task<Result<>> survey_owner(ClusterAccess& access, kv::Facet owner, std::string prefix,
+                                  std::vector<QueueFigures>& queues) {
+    for (const size_t first = queues.size(); queues.size() <= kQueuesSurveyedMax;) {
         const size_t count =
             std::min<size_t>(queue::kCountMax, kQueuesSurveyedMax + 1 - queues.size());
-        const api::QueueList list{
-            .prefix = prefix, .after = queues.empty() ? "" : queues.back().name, .count = count};
+        const api::QueueList list{.prefix = prefix,
+                                  .after = queues.size() == first ? "" : queues.back().name,
+                                  .count = count};
         kv::Command command = queue::command_of(queue::Call::List, resp::values_of(list));
+        command.facet = owner;
         kv::Reply page = CO_TRY(co_await access.ask_facet(command));
-        const size_t groups = catalogue::queue_group_count(*access.catalogue());
+        const size_t groups =
+            owner == kv::Facet::Queues ? catalogue::queue_group_count(*access.catalogue()) : 0;
         for (queue::Group group = 1; group <= groups; ++group) {
             command.facet = queue::facet_of(group);
             if (access.lacks_leader(command.facet))
@@ -95,6 +97,21 @@ port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& acces
         std::ranges::transform(page.items, std::back_inserter(queues), figures_in);
         if (page.items.size() < count) break;
     }
+    co_return Result<>();
+}
+
+// Returns the queues whose names begin with `prefix`, but at most kQueuesSurveyedMax + 1. The group
+// of an application that has no leader is reported elsewhere, and must not hide the other queues.
+port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& access,
+                                                            std::string prefix) {
+    std::vector<QueueFigures> queues;
+    CO_TRY(co_await survey_owner(access, kv::Facet::Queues, prefix, queues));
+    const CataloguePtr known = access.catalogue();
+    for (const catalogue::Keyspace& keyspace : known->keyspaces)
+        if (const kv::Facet facet = keyspace.facet(); kv::is_of_application(facet) &&
+                                                      kv::kind_of(facet) == kv::Facet::QueueGroup &&
+                                                      !access.lacks_leader(facet))
+            CO_TRY(co_await survey_owner(access, facet, prefix, queues));
     co_return queues;
 }
 

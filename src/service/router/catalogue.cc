@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/catalogue/boundary.h"
+#include "core/store/command.h"
 #include "facet/script/call.h"
 
 namespace asterias::router {
@@ -23,7 +24,20 @@ const Keyspace& Catalogue::named(std::string_view name) const {
     return keyspaces.front();
 }
 
-const Keyspace& Catalogue::of(std::string_view key) const {
+const Keyspace* Catalogue::find_application(uint16_t database) const {
+    const auto found = applications.find(block_of(database));
+    return found == applications.end() ? nullptr : &keyspaces[found->second];
+}
+
+const Keyspace* Catalogue::of_application(const kv::Command& command) const {
+    if (command.op != kv::Op::Batch) return of_application(command.database);
+    for (const kv::Command& one : command.batch)
+        if (const Keyspace* own = of_application(one.database)) return own;
+    return nullptr;
+}
+
+const Keyspace& Catalogue::of(std::string_view key, uint16_t database) const {
+    if (const Keyspace* own = of_application(database)) return *own;
     const auto name = keyspaces.size() > 1 ? catalogue::prefix_of(key) : std::nullopt;
     return name ? named(*name) : keyspaces.front();
 }
@@ -36,12 +50,14 @@ std::vector<Partition> Catalogue::holders() const {
     return all;
 }
 
-std::vector<GroupId> Catalogue::groups_with(std::string_view prefix) const {
-    const bool decides_keyspace = catalogue::prefix_of(prefix).has_value();
+std::vector<GroupId> Catalogue::groups_with(std::string_view prefix, uint16_t database) const {
+    const bool decides_keyspace = of_application(database) || catalogue::prefix_of(prefix);
     const bool decides_slot = kv::hash_tag_of(prefix).size() < prefix.size();
     std::vector<GroupId> groups;
     for (const Keyspace& k : keyspaces) {
-        if (&k != &of(prefix) && (decides_keyspace || !k.name.starts_with(prefix))) continue;
+        if (&k != &of(prefix, database) &&
+            (decides_keyspace || k.application || !k.name.starts_with(prefix)))
+            continue;
         for (const Partition& holder :
              decides_slot ? std::vector{k.holder_of(prefix)} : k.holders())
             groups.push_back(holder.group);
@@ -50,6 +66,8 @@ std::vector<GroupId> Catalogue::groups_with(std::string_view prefix) const {
 }
 
 Partition Catalogue::home_of(const kv::Command& keyless) const {
+    if (const Keyspace* own = of_application(keyless.database); own && kv::runs_script(keyless))
+        return own->holders().front();
     const Keyspace& standard = keyspaces.front();
     if (kv::runs_script(keyless) && !standard.partitions.empty())
         return standard.partitions.front();

@@ -1,7 +1,8 @@
 // service/router/catalogue.h: which keyspaces there are and which groups hold each. A key belongs
 // to the keyspace whose name is the key's prefix before its first ':', if there is one of that
 // name; everything else lives in `default`. One that is on its way in or out has no group here: its
-// keys wait for the next catalogue.
+// keys wait for the next catalogue. The keyspace of an application has all keys of its databases
+// instead (core/catalogue/applications.h).
 #pragma once
 
 #include <map>
@@ -31,6 +32,7 @@ struct Keyspace {
     std::vector<Partition> partitions{};  // ascending by slot; none if its own group has the keys
     dial::Mode mode = dial::Mode::Cp;
     dial::Choice usual{};
+    uint16_t application = 0;  // the block of the databases whose keys it has, or 0
     bool operator==(const Keyspace&) const = default;
 
     // The groups that serve its keys, ascending by slot.
@@ -44,18 +46,27 @@ struct Catalogue {
     bool moving = false;              // nobody may speak of all keys now: see core/catalogue
     bool has_transactions = false;    // all nodes understand transactions over groups
     std::map<GroupId, uint64_t> entries_before{};  // as in core/catalogue, if not 0
-    std::map<kv::Facet, Partition> facets{};  // their keyspaces, which are not among the others
-    std::map<NodeId, std::string> zones{};    // of all nodes
-    bool has_crossing_scripts = false;        // all nodes understand scripts over groups
-    std::map<NodeId, std::string> regions{};  // of the nodes that have one
+    std::map<kv::Facet, Partition> facets{};    // their keyspaces, which are not among the others
+    std::map<NodeId, std::string> zones{};      // of all nodes
+    bool has_crossing_scripts = false;          // all nodes understand scripts over groups
+    std::map<NodeId, std::string> regions{};    // of the nodes that have one
+    std::map<uint16_t, size_t> applications{};  // the index in `keyspaces`, by block of databases
     bool operator==(const Catalogue&) const = default;
 
+    // Returns the keyspace of the application with this database, or null if it has none.
+    const Keyspace* of_application(uint16_t database) const {
+        return applications.empty() ? nullptr : find_application(database);
+    }
+    // The same for the first part of the command that has one. Calls of facets do not count.
+    const Keyspace* of_application(const kv::Command& command) const;
     // The key's keyspace, for every key, the empty one too; `keyspaces` is not empty. Linear in the
     // number of keyspaces, which are few.
-    const Keyspace& of(std::string_view key) const;
+    const Keyspace& of(std::string_view key, uint16_t database = 0) const;
     // Of all keys that begin with `name` and a colon.
     const Keyspace& named(std::string_view name) const;
-    Partition holder_of(std::string_view key) const { return of(key).holder_of(key); }
+    Partition holder_of(std::string_view key, uint16_t database) const {
+        return of(key, database).holder_of(key);
+    }
     // It has no group while the keyspace of the facet does not serve.
     Partition holder_of(kv::Facet facet) const {
         const auto own = facets.find(facet);
@@ -64,10 +75,13 @@ struct Catalogue {
     // Of all keyspaces, ascending by number.
     std::vector<Partition> holders() const;
     // The groups that may have keys with this beginning. A group that is on its way is 0.
-    std::vector<GroupId> groups_with(std::string_view prefix) const;
+    std::vector<GroupId> groups_with(std::string_view prefix, uint16_t database) const;
     // For a command without keys that is no flush. `default` stores scripts in its own group, and a
     // script runs where the keys are.
     Partition home_of(const kv::Command& keyless) const;
+
+private:
+    const Keyspace* find_application(uint16_t database) const;
 };
 
 }  // namespace asterias::router

@@ -23,7 +23,7 @@ bool Router::may_follow(const Flight& f, const kv::Command& command) const {
     if (!f || f->stream != stream || f->run->size() == f->run->capacity() ||
         !replica::may_share_run(bytes) || !may_follow(*f, command))
         return false;
-    const Partition holder = catalogue_->holder_of(command.keys.front().view());
+    const Partition holder = catalogue_->holder_of(command.keys.front().view(), command.database);
     if (holder.id != f->command().keyspace || !turn_to(holder.group)) return false;
     Group& g = *last_group_;
     if (g.next_ticket - g.first_ticket >= options_.inflight_max) return false;

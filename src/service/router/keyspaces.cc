@@ -13,6 +13,9 @@ namespace {
 // A group whose oldest command has waited this long has a backlog.
 constexpr Duration kBacklogFrom = milliseconds(100);
 
+// The listings that belong to no application.
+constexpr uint16_t kAll = 0, kShared = 1;
+
 // On a line of text: a key is any bytes, and as many as it likes.
 std::string shown(const Bytes& key) {
     constexpr size_t kShown = 40;
@@ -20,6 +23,21 @@ std::string shown(const Bytes& key) {
     for (const char c : key.view().substr(0, kShown))
         text += c >= ' ' && c < 127 ? c : '?';
     return text + (key.size() > kShown ? "...'" : "'");
+}
+
+std::shared_ptr<const execute::Listing> listing_of(uint64_t generation,
+                                                   std::vector<Partition> holders,
+                                                   bool has_partitions) {
+    std::ranges::sort(holders, {}, &Partition::id);
+    auto listing = std::make_shared<execute::Listing>();
+    listing->generation = generation;
+    std::string numbers;
+    for (const Partition& holder : holders) {
+        listing->keyspaces.push_back(holder.id);
+        numbers += to_string(holder.id) + ",";
+    }
+    if (has_partitions) listing->layout = stable_hash(numbers) | 1;
+    return listing;
 }
 
 }  // namespace
@@ -36,18 +54,21 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
     const auto add_command = [&](const kv::Command& one) {
         if (one.facet != kv::Facet::None) return add(catalogue_->holder_of(one.facet));
         for (const Bytes& key : one.keys)
-            add(catalogue_->holder_of(key.view()));
-        if (one.op == kv::Op::Flush)
-            std::ranges::for_each(holders_, add);
-        else if (one.keys.empty() && one.op != kv::Op::Batch)
+            add(catalogue_->holder_of(key.view(), one.database));
+        if (one.op == kv::Op::Flush) {
+            const Keyspace* own = catalogue_->of_application(one.database);
+            std::ranges::for_each(own ? own->holders() : holders_, add);
+        } else if (one.keys.empty() && one.op != kv::Op::Batch)
             add(catalogue_->home_of(one));
     };
     if (command.spans() && !MUTANT(router_spans_do_not_wait))
         wanted.waits = catalogue_->moving || catalogue_->generation < command.generation;
     if (command.on_all_keys()) {
         // Not the first holder: that may be replaced before it answers.
-        const KeyspaceId asked =
-            command.keyspace ? command.keyspace : catalogue_->keyspaces.front().id;
+        const Keyspace* own = catalogue_->of_application(command.database);
+        const Keyspace& first =
+            own && own->partitions.empty() ? *own : catalogue_->keyspaces.front();
+        const KeyspaceId asked = command.keyspace ? command.keyspace : first.id;
         const auto found = std::ranges::lower_bound(holders_, asked, {}, &Partition::id);
         if (found != holders_.end() && found->id == asked) add(*found);
         return wanted;
@@ -72,7 +93,7 @@ Router::Group* Router::route_at_once(execute::Request& request) {
         !command.fence.empty() || request.demand.wish || held_.contains(request.stream) ||
         catalogue_->generation == 0)
         return nullptr;
-    const Partition holder = catalogue_->holder_of(command.keys.front().view());
+    const Partition holder = catalogue_->holder_of(command.keys.front().view(), command.database);
     if (!holder.group || holder.mode == dial::Mode::Ap || !turn_to(holder.group)) return nullptr;
     Group& g = *last_group_;
     if (g.usual.age_ms || g.usual.lag || g.next_ticket - g.first_ticket >= options_.inflight_max)
@@ -111,17 +132,28 @@ Histogram& durations_of(Registry& registry, const std::string& keyspace) {
                               "keyspace=\"" + keyspace + "\"");
 }
 
+// With the number 1, these two concern all databases, or all of one application.
+std::shared_ptr<const execute::Listing> Router::listing_for(const kv::Command& command) const {
+    const Keyspace* own = catalogue_->of_application(command.database);
+    const bool is_wide = (command.op == kv::Op::Count || command.op == kv::Op::Flush) &&
+                         command.number == 1 && !is_application_database(command.database);
+    return listings_.at(own ? own->application : is_wide || command.for_group() ? kAll : kShared);
+}
+
 void Router::list_keyspaces() {
     holders_ = catalogue_->holders();
-    auto listing = std::make_shared<execute::Listing>();
-    listing->generation = catalogue_->generation;
-    std::string numbers;
-    for (const Partition& holder : holders_) {
-        listing->keyspaces.push_back(holder.id);
-        numbers += to_string(holder.id) + ",";
-    }
+    listings_.clear();
+    std::vector<Partition> shared;
+    bool has_partitions = false, shared_has_partitions = false;
     for (const Keyspace& k : catalogue_->keyspaces) {
-        if (!k.partitions.empty() && !listing->layout) listing->layout = stable_hash(numbers) | 1;
+        has_partitions |= !k.partitions.empty();
+        if (k.application) {
+            listings_[k.application] =
+                listing_of(catalogue_->generation, k.holders(), !k.partitions.empty());
+        } else {
+            shared_has_partitions |= !k.partitions.empty();
+            std::ranges::copy(k.holders(), std::back_inserter(shared));
+        }
         for (const Partition& holder : k.holders()) {
             const auto found = groups_.find(holder.group);
             if (found == groups_.end()) continue;
@@ -132,7 +164,8 @@ void Router::list_keyspaces() {
         }
     }
     near_reads_.find_neighbours(*catalogue_);
-    listing_ = std::move(listing);
+    listings_[kAll] = listing_of(catalogue_->generation, holders_, has_partitions);
+    listings_[kShared] = listing_of(catalogue_->generation, shared, shared_has_partitions);
     for (const auto& [group, entries] : catalogue_->entries_before)
         if (const auto g = groups_.find(group); g != groups_.end())
             g->second.entries_before = entries;
@@ -313,10 +346,10 @@ void Router::release(uint64_t serial, Parked&& what, const Wanted& wanted) {
                           kv::Reply::error(Bytes::copy(why_it_crosses(what.command)),
                                            crossings_ ? errors::NotFinalized : errors::Plain));
     if (!wanted.to)
-        return shard_.post(
-            [done = std::move(what.done), op = what.command.op, listing = listing_]() mutable {
-                done({kv::nothing_there(op), {}, std::move(listing)});
-            });
+        return shard_.post([done = std::move(what.done), op = what.command.op,
+                            listing = listing_for(what.command)]() mutable {
+            done({kv::nothing_there(op), {}, std::move(listing)});
+        });
     // Later commands of its connection may have been done there meanwhile; whoever asks for all
     // keys sends none.
     if (what.refused_by == wanted.to->group && !what.command.on_all_keys())
@@ -334,8 +367,10 @@ void Router::cross(uint64_t serial, Parked what) {
     held_[what.stream].is_crossing = true;
     execute::Request request{what.command, {}, what.deadline - begun, what.stream};
     const Bytes* key = what.command.first_key();
+    const Keyspace* own = catalogue_->of_application(what.command);
+    const std::string_view name = key ? key->view() : "";
     Histogram* durations =
-        groups_.at(catalogue_->holder_of(key ? key->view() : "").group).durations;
+        groups_.at((own ? *own : catalogue_->of(name)).holder_of(name).group).durations;
     what.refused_by = {};
     what.above = catalogue_->generation;
     auto done = [this, serial, begun, durations,

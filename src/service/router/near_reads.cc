@@ -15,7 +15,7 @@ constexpr Duration kWithoutCopy = seconds(10), kAfterSilence = seconds(1);
 // Only a leader knows the versions of absent keys, and which keys a command may use unnamed.
 bool is_plain_read(const kv::Command& command) {
     if (command.is_write() || !command.request.client.empty() || command.on_all_keys() ||
-        command.facet != kv::Facet::None || command.op == kv::Op::IfVersion)
+        command.op == kv::Op::IfVersion)
         return false;
     if (command.op == kv::Op::Batch) return std::ranges::all_of(command.batch, is_plain_read);
     const kv::CallRow* row = command.op == kv::Op::Call ? kv::find_call(command.number) : nullptr;
@@ -162,7 +162,7 @@ std::optional<replica::Freshness> Router::freshness_of(const Parked& what, const
     const dial::Token* token = wish && wish->token ? &*wish->token : nullptr;
     const uint32_t age_ms = choice.age_ms.value_or(choice.lag || token ? dial::kUsualAgeMs : 0);
     if (age_ms == 0 || what.command.op == kv::Op::Version || !is_plain_read(what.command) ||
-        is_writing(what.stream))
+        (what.command.has_facet() && !(wish && wish->covers_facets)) || is_writing(what.stream))
         return std::nullopt;
     replica::Freshness freshness{age_ms, choice.lag.value_or(0)};
     if (!token) return freshness;
@@ -219,7 +219,7 @@ void Router::on_near_read(NearReads::Read read, std::optional<execute::Outcome> 
 
 void Router::run_in_ring(Parked what, GroupId group) {
     const Instant begun = shard_.clock().now();
-    auto listing = what.command.on_all_keys() ? listing_ : nullptr;
+    auto listing = what.command.on_all_keys() ? listing_for(what.command) : nullptr;
     what.command.generation = catalogue_->generation;
     rings_->run(
         {std::move(what.command), std::move(what.demand), what.deadline - begun, what.stream},

@@ -190,7 +190,7 @@ void Router::depart(Group& g, uint64_t serial, Parked&& what, bool internal) {
     kv::Command& command = sent.command;
     if (command.keys.empty()) {
         if (command.spans() && !internal) command.generation = catalogue_->generation;
-        if (command.on_all_keys()) f.listing = listing_;
+        if (command.on_all_keys()) f.listing = listing_for(command);
     }
     if (!internal && (command.op == kv::Op::Call || command.op == kv::Op::Batch)) begin_script(f);
     open_flight_ = request.takes_followers ? &f : nullptr;

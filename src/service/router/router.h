@@ -244,6 +244,8 @@ private:
     Wanted look_at(const kv::Command& command) const;
     std::string why_it_crosses(const kv::Command& command) const;
     void list_keyspaces();
+    // Lists the groups that a command on all keys concerns.
+    std::shared_ptr<const execute::Listing> listing_for(const kv::Command& command) const;
     bool must_wait(const Wanted& wanted, const Parked& what) const;
     void ask_for_keyspace(const kv::Command& command);
     void park(uint64_t serial, Parked what);
@@ -297,9 +299,10 @@ private:
     port::Shard& shard_;
     const NodeId self_;
     std::shared_ptr<const Catalogue> catalogue_;
-    std::vector<Partition> holders_;                   // of it
-    std::shared_ptr<const execute::Listing> listing_;  // of it
-    std::vector<NodeId> nodes_;                        // that may hold any group
+    std::vector<Partition> holders_;  // of it
+    // The listings of that catalogue, by the block of an application, and two further ones.
+    std::map<uint16_t, std::shared_ptr<const execute::Listing>> listings_;
+    std::vector<NodeId> nodes_;  // that may hold any group
     Outlet& outlet_;
     const Options options_;
     Registry& registry_;

@@ -187,7 +187,8 @@ void Router::end_together(std::map<uint64_t, Parked> scripts, Instant begun,
             park(serial, std::move(what));
             continue;
         }
-        const auto group = groups_.find(catalogue_->holder_of(what.command.keys[0].view()).group);
+        const auto group = groups_.find(
+            catalogue_->holder_of(what.command.keys[0].view(), what.command.database).group);
         if (group != groups_.end() && group->second.durations)
             group->second.durations->record_micros(static_cast<uint64_t>(taken / microseconds(1)));
         what.done({is_done ? std::move(reply.items.at(i++)) : kv::Reply(reply), outcome.evidence});

@@ -217,10 +217,8 @@ port::Task<Result<std::set<std::string>>> TopicSurveyor::names_in(kv::Facet keys
 port::Task<std::set<std::string>> TopicSurveyor::find_unlisted() {
     std::set<std::string> names;
     std::vector<port::Task<Result<std::set<std::string>>>> readings;
-    const size_t groups = catalogue::bulk_group_count(*access_.catalogue(), kv::Facet::Log);
-    readings.reserve(groups);
-    for (size_t group = 0; group < groups; ++group)
-        readings.push_back(names_in(topic::log_group(group)));
+    for (const catalogue::Keyspace& keyspace : access_.catalogue()->keyspaces)
+        if (kv::is_log(keyspace.facet())) readings.push_back(names_in(keyspace.facet()));
     auto all = co_await access_.run_all(std::move(readings));
     for (auto& held : all)
         if (held) names.merge(*held);

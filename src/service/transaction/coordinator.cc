@@ -17,18 +17,35 @@ constexpr Duration kTurnMost = milliseconds(500);
 // The backoff between later attempts, which a running backup may refuse briefly.
 constexpr Duration kRetryPauseStep = milliseconds(2), kRetryPauseMax = milliseconds(20);
 
-across::Places places_in(const std::shared_ptr<const router::Catalogue>& routes) {
-    const auto of_keyless = [routes](const kv::Command& command) {
+constexpr std::string_view kMixesApplications =
+    "ERR nothing was done: this application has a keyspace of its own, so a transaction cannot use "
+    "its databases together with other ones";
+
+bool mixes_applications(const router::Catalogue& routes, const kv::Command& command) {
+    const router::Keyspace* own = routes.of_application(command);
+    return own && std::ranges::any_of(command.batch, [&](const kv::Command& one) {
+               const bool uses_keys =
+                   !one.keys.empty() || one.op == kv::Op::Flush || kv::runs_script(one);
+               return uses_keys && !one.has_facet() && routes.of_application(one.database) != own;
+           });
+}
+
+across::Places places_in(const std::shared_ptr<const router::Catalogue>& routes,
+                         const kv::Command& whole) {
+    const router::Keyspace* own = routes->of_application(whole);
+    const uint16_t database = own ? own->application : 0;
+    const auto of_keyless = [routes, own](const kv::Command& command) {
         if (command.has_facet()) return std::vector{routes->holder_of(command.facet).group};
         if (command.op != kv::Op::Flush) return std::vector{routes->home_of(command).group};
         std::vector<GroupId> groups;
-        for (const router::Partition& holder : routes->holders())
+        for (const router::Partition& holder : own ? own->holders() : routes->holders())
             groups.push_back(holder.group);
         return groups;
     };
     // No command crosses groups below Level::Sections.
-    return {[routes](std::string_view key) { return routes->holder_of(key).group; }, of_keyless,
-            [routes](std::string_view prefix) { return routes->groups_with(prefix); },
+    return {[=](std::string_view key) { return routes->holder_of(key, database).group; },
+            of_keyless,
+            [=](std::string_view prefix) { return routes->groups_with(prefix, database); },
             routes->has_crossing_scripts ? kv::Level::Packs : kv::Level::Sections};
 }
 
@@ -134,11 +151,14 @@ void Coordinator::run(execute::Request request, std::shared_ptr<const router::Ca
 port::Task<> Coordinator::serve(execute::Request request,
                                 std::shared_ptr<const router::Catalogue> routes,
                                 execute::Completion done) {
+    across::Places places = places_in(routes, request.command);
     Transaction transaction{std::move(request.command), request.stream,
-                            exchange_.now() + request.remaining, places_in(routes),
+                            exchange_.now() + request.remaining, std::move(places),
                             routes->generation};
     execute::Outcome outcome;
-    if (routes->has_crossing_scripts && across::is_scripted(transaction.command)) {
+    if (mixes_applications(*routes, transaction.command)) {
+        outcome.reply = kv::Reply::error(kMixesApplications);
+    } else if (routes->has_crossing_scripts && across::is_scripted(transaction.command)) {
         outcome = co_await decide_script(transaction, *routes);
     } else {
         auto plan = across::Plan::make(transaction.command, transaction.places);

@@ -3,6 +3,7 @@
 #include <random>
 #include <thread>
 
+#include "base/text.h"
 #include "core/catalogue/restore.h"
 
 namespace asterias::app {
@@ -122,11 +123,26 @@ Result<json::Value> BackupCluster::ask_about_pause(const char* method, const std
     return json::parse(Bytes::copy(answer.body));
 }
 
-Result<json::Value> BackupCluster::placement() {
+Result<std::string> BackupCluster::obstacle_to_copy(const std::string& original,
+                                                    const std::string& copy) {
     const HttpAnswer answer = TRY(ask_http("GET", "/v1/placement"));
-    if (answer.code == 404 || answer.code == 401 || answer.code == 403) return json::Value();
+    if (answer.code == 404 || answer.code == 401 || answer.code == 403) return "";
     if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
-    return json::parse(Bytes::copy(answer.body));
+    const json::Value placement = TRY(json::parse(Bytes::copy(answer.body)));
+    std::map<std::string, std::string> confinements;  // as options, by the name of the goal
+    for (const json::Value& goal : placement.array("goals")) {
+        std::string& options = confinements[goal.string("name")];
+        for (const std::string key : {"regions", "tags"})
+            if (const auto labels = goal.array(key); !labels.empty())
+                options += " --" + key + " " +
+                           join_text(labels, ",", [](const auto& one) { return one.text.str(); });
+    }
+    if (confinements.contains(copy) || confinements[original].empty() ||
+        confinements[original] == confinements["*"])
+        return "";
+    return original + " is confined, and its copy " + copy +
+           " would not be. First run asterias placement set " + copy + confinements[original] +
+           ", or give it another goal";
 }
 
 Result<uint64_t> BackupCluster::level() { return TRY(get("/v1/upgrade")).number("level"); }

@@ -82,7 +82,9 @@ public:
     // Returns null if the node lacks the route /v1/pause.
     Result<json::Value> ask_about_pause(const char* method, const std::string& query);
     // Returns the reply of /v1/placement, or null if the node or the user has none.
-    Result<json::Value> placement();
+    // Goals belong to names, so a copy under another name may not be confined like its original.
+    // Returns a sentence that begins with `original` if so, and otherwise an empty text.
+    Result<std::string> obstacle_to_copy(const std::string& original, const std::string& copy);
 
     struct Slice {
         std::string next;  // the next cursor, or empty at the end

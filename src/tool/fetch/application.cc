@@ -494,6 +494,9 @@ Result<int> ApplicationRestore::run() {
                     "the application " + as_ +
                         " exists. Choose another name, or run asterias app delete " + as_ +
                         " first");
+    if (const std::string why = TRY(cluster_.obstacle_to_copy("app:" + name_, "app:" + as_));
+        !why.empty())
+        return fail(Errc::Conflict, "nothing was changed: " + why);
     if (!is_new_ && !options_.is_confirmed && !options_.dry_run)
         return fail(Errc::Conflict,
                     "this stops the application " + as_ +

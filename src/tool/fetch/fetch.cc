@@ -7,8 +7,10 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "core/catalogue/applications.h"
 #include "core/restore/moment.h"
 #include "facet/file/calls.h"
+#include "facet/queue/groups/places.h"
 #include "facet/queue/names.h"
 #include "facet/topic/settings.h"
 #include "service/restore/items.h"
@@ -38,6 +40,12 @@ public:
             return Records(view, TRY(restore::elements_of_store(view, k->id, kv::kFacetDatabase)));
         }
         return Records(view, {});
+    }
+    std::vector<std::string> keyspaces() const override {
+        std::vector<std::string> names;
+        for (const catalogue::Keyspace* k : restore::keyspaces_of(moment_->replayed().catalogue))
+            names.push_back(k->name);
+        return names;
     }
     std::string id() const override { return moment_->id(); }
     std::string title() const override { return moment_->title(); }
@@ -85,6 +93,12 @@ public:
         const std::string name = kv::keyspace_name(facet);
         if (std::ranges::count(items_->manifest().left_out, name)) return lacks(*this, name);
         return Records(*view_, Bytes::copy(prefix_of(name, kv::Space::Elements)));
+    }
+    std::vector<std::string> keyspaces() const override {
+        std::vector<std::string> names = items_->manifest().left_out;
+        for (const archive::Keyspace& keyspace : items_->manifest().keyspaces)
+            names.push_back(keyspace.name);
+        return names;
     }
     std::string id() const override { return items_->manifest().id; }
     std::string title() const override { return items_->title(); }
@@ -138,6 +152,13 @@ private:
 };
 
 }  // namespace
+
+Result<Records> RecordSource::queues_of(std::string_view host, uint64_t home) {
+    for (const std::string& name : keyspaces())
+        if (const auto own = catalogue::application_in(name); own && own->name == host)
+            return records_of(kv::queue_owner_of(own->block));
+    return records_of(queue::facet_of(home));
+}
 
 Result<std::unique_ptr<RecordSource>> open_records(const RestoreOptions& options,
                                                    const Caller& caller) {

@@ -80,6 +80,10 @@ public:
     virtual Result<> load(const restore::Selection& selection) = 0;
     // Errors: also Conflict, if the source lacks the keyspace although the cluster had it.
     virtual Result<Records> records_of(kv::Facet facet) = 0;
+    // Returns the records of the group that has the definitions of this virtual host, or of the
+    // queue::Group `home` of one of its queues. Errors: those of records_of().
+    Result<Records> queues_of(std::string_view host, uint64_t home = 0);
+    virtual std::vector<std::string> keyspaces() const = 0;  // also those that are not selected
     virtual std::string id() const = 0;
     virtual std::string title() const = 0;  // as in ItemSource
     virtual std::vector<std::string> notes() const = 0;

@@ -55,13 +55,14 @@ public:
         const bool exists = !job_.is_loaded && TRY(check_target());
         TRY(job_.load(
             {[](std::string_view name) { return catalogue::unit_of(name) == "@queues"; }}));
-        const Records owner = TRY(job_.source.records_of(kv::Facet::Queues));
+        const std::string host = queue::Name::of(Bytes::copy(job_.name)).host;
+        const Records owner = TRY(job_.source.queues_of(host));
         const auto id = TRY(owner.get_as<queue::Number>(key_of(Kind::QueueName, job_.name)));
         if (!id) return not_saved(job_, "queue");
         const auto saved = TRY(owner.need<queue::Definition>(key_of(Kind::Definition, id->value)));
         if (saved.home > kv::kQueueGroupsMax)
             return fail(Errc::Corrupt, "a record of the backup is malformed");
-        const Records home = TRY(job_.source.records_of(queue::facet_of(saved.home)));
+        const Records home = TRY(job_.source.queues_of(host, saved.home));
         if (job_.is_dry_run) return FetchOutcome();
         if (!exists) TRY(create(saved));
         if (job_.only_defines) return FetchOutcome();

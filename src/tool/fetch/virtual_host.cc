@@ -22,7 +22,7 @@ Result<std::map<uint64_t, Thing>> things_of_host(const Job& job, queue::Kind kin
             things.emplace(queue::number_at(key, 1), std::move(thing));
         return Result<>();
     };
-    const Records owner = TRY(job.source.records_of(kv::Facet::Queues));
+    const Records owner = TRY(job.source.queues_of(job.name));
     TRY(owner.for_each<Thing>(key_of(kind), note));
     return things;
 }
@@ -83,7 +83,7 @@ Result<uint64_t> count_undelivered(const Job& job) {
         const bool lasts = saved.owner.empty() && !(saved.flags & queue::flag::kAutoDelete);
         if (!saved.holds_delays() && !(lasts && queue::Name::of(saved.name).is_reserved()))
             continue;
-        const Records home = TRY(job.source.records_of(queue::facet_of(saved.home)));
+        const Records home = TRY(job.source.queues_of(job.name, saved.home));
         const auto state = TRY(home.get_as<queue::State>(key_of(queue::Kind::State, id)));
         if (state) count += state->ready + state->delayed + state->unacked;
     }
@@ -91,7 +91,7 @@ Result<uint64_t> count_undelivered(const Job& job) {
 }
 
 Result<FetchOutcome> fetch_virtual_host(const Job& job) {
-    const Records owner = TRY(job.source.records_of(kv::Facet::Queues));
+    const Records owner = TRY(job.source.queues_of(job.name));
     const auto exchanges = TRY(things_of_host<queue::Exchange>(job, queue::Kind::Exchange));
     auto queues = TRY(things_of_host<queue::Definition>(job, queue::Kind::Definition));
     std::erase_if(queues, [](const auto& one) {

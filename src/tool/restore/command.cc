@@ -11,6 +11,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/files/files.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/units.h"
 #include "facet/file/records.h"
 #include "facet/secrets/secrets.h"
@@ -74,26 +75,10 @@ private:
                     "Restore into the primary, or into a new cluster");
     }
 
-    // Goals belong to names, so a copy under another name would not be confined like its original.
     Result<> check_confinement() {
-        const json::Value placement = TRY(cluster_.placement());
-        std::map<std::string, std::string> confinements;  // as options, by the name of the goal
-        for (const json::Value& goal : placement.array("goals")) {
-            std::string& options = confinements[goal.string("name")];
-            for (const char* key : {"regions", "tags"})
-                if (const auto labels = goal.array(key); !labels.empty())
-                    options += fmt::format(" --{} {}", key,
-                                           join_text(labels, ",", [](const json::Value& one) {
-                                               return one.text.str();
-                                           }));
-        }
-        const std::string &original = job_.options.keyspace, &copy = job_.options.as;
-        if (!confinements.contains(copy) && confinements.contains(original) &&
-            !confinements[original].empty() && confinements[original] != confinements["*"])
-            add("the goal",
-                fmt::format("keyspace {0} is confined, and its copy {1} would not be. "
-                            "First run asterias placement set {1}{2}, or give it another goal",
-                            original, copy, confinements[original]));
+        const std::string why =
+            TRY(cluster_.obstacle_to_copy(job_.options.keyspace, job_.options.as));
+        if (!why.empty()) add("the goal", "keyspace " + why);
         return {};
     }
 
@@ -189,6 +174,9 @@ private:
         if (item.space != kv::Space::Data) return;
         if (part.renamed(item).user_key().size() > kv::kKeyBytesMax)
             add("the keys", "a key would be longer than key-bytes-max; choose a shorter name");
+        if (is_application_database(item.database()) && !part.spares_applications &&
+            !catalogue::application_in(part.name))
+            check_application_key(part, item.database());
         if (part.name != "default") return;
         const auto name = catalogue::prefix_of(item.user_key());
         if (name && others_.contains(*name) && kv::facet_of(*name) == kv::Facet::None)
@@ -197,6 +185,18 @@ private:
                             "cluster would hide. Drop it, and create it again with --move after "
                             "the restore",
                             *name));
+    }
+
+    void check_application_key(const Part& part, uint16_t database) {
+        for (auto other = others_.lower_bound(std::string(catalogue::kApplicationStem));
+             other != others_.end() && catalogue::application_in(other->first); ++other)
+            if (const auto own = *catalogue::application_in(other->first);
+                own.block == block_of(database))
+                add(other->first,
+                    fmt::format("the backup has keys of the application {0} in {1}, which its "
+                                "keyspace {2} in this cluster would hide. Restore with --app {0}, "
+                                "or delete that application first",
+                                own.name, part.name, other->first));
     }
 
     Result<> check_file(const kv::Item& item) {

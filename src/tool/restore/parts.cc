@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include "client/console/text.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/units.h"
 
@@ -56,7 +57,8 @@ Result<> apply_terms(RestoreJob& job, const Part& part, const std::string& path)
 Result<std::vector<Part>> parts_of(const ItemSource& source, const RestoreOptions& options) {
     const archive::Manifest& manifest = source.manifest();
     if (options.is_renamed()) TRY(catalogue::check_name(options.as));
-    if (options.is_renamed() && kv::facet_of(options.keyspace) != kv::Facet::None)
+    if (options.is_renamed() && (kv::facet_of(options.keyspace) != kv::Facet::None ||
+                                 catalogue::application_in(options.keyspace)))
         return fail(Errc::InvalidArgument, options.keyspace + " can only be restored as itself");
     TRY(check_units(manifest, options));
     std::vector<Part> parts;

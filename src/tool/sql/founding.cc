@@ -90,7 +90,7 @@ SqlOutcome<bool> try_programs(Site& site, const std::string& server) {
 }
 
 SqlOutcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
-    const std::vector<Node> nodes = TRY(site.nodes());
+    const std::vector<Node> nodes = TRY(site.nodes(server.name));
     std::map<uint64_t, uint64_t> room = TRY(room_of_nodes(site, nodes, server.name));
     if (may_shrink)
         if (const auto earlier = server.settings.extract(kCopiesBefore))
@@ -239,7 +239,7 @@ SqlOutcome<> finish_generation(Site& site, const std::string& server,
     TRY(site.checked(site.try_store(server, whole.settings)));
     // A replica deletes the earlier directories on its own node.
     std::set<std::string> unused;
-    const std::vector<Node> nodes = TRY(site.nodes());
+    const std::vector<Node> nodes = TRY(site.nodes(server));
     for (const Node& node : nodes)
         if (std::ranges::count(whole.copies, node.number, &Copy::node) == 0)
             unused.insert(prefix_of(server) + std::to_string(node.number));

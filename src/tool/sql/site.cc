@@ -37,13 +37,16 @@ Result<Servers> read_servers(app::RetryingLink& link) {
     return Servers(directory);
 }
 
-Result<Node> read_node(uint64_t number, const port::Address& address, const app::Access& access) {
+Result<Node> read_node(uint64_t number, const port::Address& address, const app::Access& access,
+                       const std::string& server) {
     auto client = TRY(app::RespClient::connect(address, kNodeTime, access));
     const std::string info = TRY(client.call({"info", "replication"})).text.str();
     const auto figure = [&info](const std::string& name) {
         return to_number<uint16_t>(app::info_field(info, "asterias_" + name)).value_or(0);
     };
-    const std::string places = "," + std::string(app::info_field(info, "asterias_sql_places"));
+    std::string field = "asterias_sql_places";
+    if (info.contains(field + "." + server + ":")) field += "." + server;
+    const std::string places = "," + std::string(app::info_field(info, field));
     const std::string own = "," + std::to_string(number) + "/";
     return Node{number,
                 address.host,
@@ -53,7 +56,7 @@ Result<Node> read_node(uint64_t number, const port::Address& address, const app:
                 figure("jobs") != 0,
                 figure("needs_tls") != 0,
                 std::string(app::info_field(info, "asterias_dns_zone")),
-                !info.contains("asterias_sql_places:") || places.contains(own),
+                !info.contains(field + ":") || places.contains(own),
                 places.contains(own + "0/")};
 }
 
@@ -98,14 +101,14 @@ void Site::print(const json::Object& document, const std::string& text) const {
         caller.json ? app::print_json(document) : void(std::fputs(text.c_str(), stdout));
 }
 
-SqlOutcome<std::vector<Node>> Site::nodes() {
+SqlOutcome<std::vector<Node>> Site::nodes(const std::string& server) {
     const admin::NodeStatus status = TRY(jobs.cluster_status());
     const port::Address own = jobs.doors().present();
-    std::vector<Node> all{TRY(checked(read_node(status.node, own, jobs.doors().access())))};
+    std::vector<Node> all{TRY(checked(read_node(status.node, own, jobs.doors().access(), server)))};
     for (const auto& member : status.members)
         if (const auto address = port::Address::parse(member.door);
             address && member.node != status.node)
-            if (auto node = read_node(member.node, *address, jobs.doors().access()))
+            if (auto node = read_node(member.node, *address, jobs.doors().access(), server))
                 all.push_back(std::move(*node));
     return all;
 }

@@ -56,7 +56,8 @@ public:
     Application* application = nullptr;
 
     // The node that the command has reached comes first.
-    SqlOutcome<std::vector<Node>> nodes();
+    SqlOutcome<std::vector<Node>> nodes(
+        const std::string& server = "");  // under the goal of that server
     SqlOutcome<Servers> servers();
     Result<Servers> try_servers();
     // kCheckFailed: there is no such database, or it is not the one that its server is named after.

@@ -1,6 +1,7 @@
 // The requests that describe the cluster: its brokers, topics and replicas.
 #include "edge/kafka/cluster/configs.h"
 #include "edge/kafka/cluster/listing.h"
+#include "edge/kafka/cluster/racks.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "port/co_try.h"
@@ -231,7 +232,8 @@ port::Task<kafka::metadata::Response> serve_metadata(Exchange& exchange,
     kafka::metadata::Response response{.cluster_id = parts.gateway.about.cluster,
                                        .controller = placement->controller()};
     for (const Broker& broker : named)
-        response.brokers.push_back({broker.id, broker.address.host, broker.address.port});
+        response.brokers.push_back({broker.id, broker.address.host, broker.address.port,
+                                    rack_of(parts.gateway, broker.id)});
     for (const Described& one : all) {
         response.topics.push_back(metadata_of(exchange, *placement, one));
         if (request.shows_topic_operations && one.topic)
@@ -291,14 +293,16 @@ port::Task<kafka::describe_cluster::Response> serve_describe_cluster(
     Response response{.cluster_id = parts.gateway.about.cluster,
                       .controller = placement.controller()};
     for (const Broker& broker : placement.brokers)
-        response.brokers.push_back({broker.id, broker.address.host, broker.address.port});
+        response.brokers.push_back({broker.id, broker.address.host, broker.address.port,
+                                    rack_of(parts.gateway, broker.id)});
     const auto& addresses = parts.brokers.survey().addresses;
     for (const int32_t node : parts.brokers.unreachable())
         if (const auto known = addresses.find(NodeId(node));
             request.shows_fenced && known != addresses.end())
             for (const Broker& one :
                  parts.brokers.shown_to(exchange.line->peer, {{node, known->second}}))
-                response.brokers.push_back({node, one.address.host, one.address.port, {}, true});
+                response.brokers.push_back(
+                    {node, one.address.host, one.address.port, rack_of(parts.gateway, node), true});
     if (request.shows_operations) response.operations = operations_on_cluster(exchange);
     co_return response;
 }

@@ -139,17 +139,14 @@ port::Task<> abort_if_lost(Store& store, execute::StreamId stream, kv::Facet gro
 class Finisher final : public edge::Worker, private feed::Listener {
 public:
     explicit Finisher(edge::Gateway& gateway)
-        : gateway_(gateway), store_(gateway), scope_(gateway.shard) {}
+        : gateway_(gateway), store_(gateway), scope_(gateway.shard), timer_(gateway.shard) {}
 
     void start() override {
         if (!gateway_.about.feed) return;
         using Kind = feed::Filter::Kind;
         subscribe(kv::Facet::Consumers,
                   {Kind::Key, Bytes::literal(consumer::kDecidedNotification)});
-        // A subscription sends nothing until its keyspace exists.
-        for (size_t group = 0; group < kv::kBulkGroupsMax; ++group)
-            subscribe(topic::log_group(group),
-                      {Kind::Prefix, Bytes::literal(topic::kSilenceNotification)});
+        watch_new_groups();
     }
 
     // Reports an open transaction that cannot end because the keyspace @consumers is missing.
@@ -169,6 +166,7 @@ public:
     }
 
     port::Task<> close() override {
+        timer_.cancel();
         notifications_.clear();
         store_.stop();
         co_await scope_.close();
@@ -180,6 +178,13 @@ private:
         Instant heard;
     };
 
+    void watch_new_groups() {
+        for (const auto& [facet, holder] : gateway_.about.feed->layout().routes().facets)
+            if (kv::is_log(facet) && watched_.insert(facet).second)
+                subscribe(facet, {feed::Filter::Kind::Prefix,
+                                  Bytes::literal(topic::kSilenceNotification)});
+        timer_.start(milliseconds(topic::kSilenceMs), [this] { watch_new_groups(); });
+    }
     void subscribe(kv::Facet facet, const feed::Filter& filter) {
         notifications_.emplace_back(*gateway_.about.feed,
                                     feed::Selection{.filter = filter, .facet = facet},
@@ -246,6 +251,8 @@ private:
     std::optional<Stranded> stranded_;
     bool is_called_ = false, is_finishing_ = false;
     port::Scope scope_;
+    std::set<kv::Facet> watched_;
+    edge::Timer timer_;
 };
 
 // Returns a nonzero ID that tells this connection from all others in the cluster.

@@ -3,6 +3,7 @@
 #include "edge/kafka/records/fetch.h"
 
 #include "edge/kafka/cluster/listing.h"
+#include "edge/kafka/cluster/racks.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/records/formats.h"
@@ -102,7 +103,7 @@ void FetchSession::end_fetch(kafka::fetch::Response& response) {
             if (!now.records.empty()) known->second.served_at = fetches_;
             const std::tuple offsets{now.end_offset, now.stable_offset, now.start_offset};
             return std::exchange(known->second.told, offsets) == offsets && !is_first &&
-                   now.code == Code::None && now.records.empty();
+                   now.code == Code::None && now.records.empty() && now.preferred_replica < 0;
         });
     }
     std::erase_if(response.topics, [](const auto& topic) { return topic.partitions.empty(); });
@@ -140,6 +141,7 @@ struct FetchTerms {
     Instant deadline;
     size_t bytes_min = 0, bytes_max = 0;
     bool reads_committed = false;
+    const Rack& rack;
 };
 
 kv::Command fetch_command(const Share& share, size_t bytes_max, bool reads_committed) {
@@ -162,16 +164,49 @@ void take_fetched(const Share& share, const kv::Reply& reply) {
     }
 }
 
+// Reads from replicas in the consumer's rack. Returns the shares that the leaders have to answer,
+// because only they can tell that an offset or a partition does not exist. References outlive the
+// task.
+port::Task<std::vector<const Share*>> read_in_rack(Exchange& exchange, const FetchTerms& terms,
+                                                   std::span<const Share* const> shares,
+                                                   size_t bytes_max) {
+    std::vector<const Share*> near, rest;
+    std::vector<kv::Command> commands;
+    std::vector<execute::Demand> demands;
+    for (const Share* share : shares) {
+        execute::Demand demand = terms.rack.demand_for(share->group);
+        (demand.wish ? near : rest).push_back(share);
+        if (!demand.wish) continue;
+        demands.push_back(std::move(demand));
+        commands.push_back(fetch_command(*share, bytes_max, terms.reads_committed));
+    }
+    if (near.empty()) co_return rest;
+    Store::Sent sent(exchange.parts.store, std::move(commands), exchange.stream(), exchange.timeout,
+                     demands);
+    const std::vector<kv::Reply> replies = co_await sent.replies();
+    for (size_t i = 0; i < near.size(); ++i) {
+        take_fetched(*near[i], replies[i]);
+        const bool has_fault =
+            std::ranges::any_of(near[i]->slots, [](const Slot* slot) { return !!slot->fault; });
+        if (!has_fault || replies[i].kind == kv::Reply::Kind::Error) continue;
+        for (Slot* slot : near[i]->slots)
+            slot->fault = {};
+        rest.push_back(near[i]);
+    }
+    co_return rest;
+}
+
 // Sends one read per Share (partitions of one group) in parallel. References outlive the task.
 port::Task<> read_round(Exchange& exchange, const FetchTerms& terms,
-                        std::span<const Share* const> shares) {
+                        std::span<const Share* const> all) {
     KafkaParts& parts = exchange.parts;
     while (parts.store.is_busy())
         co_await port::sleep(parts.gateway.shard, kBudgetLook);
     const size_t bytes_max =
         std::min(terms.bytes_max, parts.response_bytes > kBuffersBytesMax
                                       ? kSmallBytes
-                                      : kResponseBytesMax / std::max<size_t>(shares.size(), 1));
+                                      : kResponseBytesMax / std::max<size_t>(all.size(), 1));
+    const std::vector<const Share*> shares = co_await read_in_rack(exchange, terms, all, bytes_max);
     std::vector<kv::Command> commands;
     commands.reserve(shares.size());
     for (const Share* share : shares)
@@ -258,7 +293,9 @@ size_t available_bytes(const Slots& slots, const FetchTerms& terms) {
 // Reads until the fetch has enough bytes or times out. The references must outlive the task.
 port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, Wait& wait,
                     bool is_resumed) {
-    const std::vector<Share> shares = slots.shares(topic::kCallPartitionsMax);
+    const std::vector<Share> shares =
+        slots.shares(topic::kCallPartitionsMax, SIZE_MAX,
+                     [](const Slot& slot) { return !slot.fault && slot.preferred < 0; });
     std::vector<const Share*> due;
     for (const Share& share : is_resumed ? std::span<const Share>() : shares) {
         due.push_back(&share);
@@ -287,6 +324,18 @@ port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, W
     }
 }
 
+// Tells a consumer the offsets of the partitions that it is to fetch elsewhere. The references must
+// outlive the task.
+port::Task<> look_at_redirected(Exchange& exchange, Slots& slots) {
+    const std::vector<Share> shares = slots.shares(
+        topic::kCallPartitionsMax, SIZE_MAX, [](const Slot& slot) { return slot.preferred >= 0; });
+    std::vector<const Share*> all;
+    all.reserve(shares.size());
+    for (const Share& share : shares)
+        all.push_back(&share);
+    co_await look_at(exchange, all);
+}
+
 // Applies the size limit to the whole response, because each group checked only its own part. The
 // first batch is always kept, so that a consumer always makes progress.
 size_t cut_to_limit(Slots& slots, size_t bytes_max) {
@@ -313,6 +362,7 @@ kafka::fetch::Partition fetched(Slot& slot, bool reads_committed) {
                                       .end_offset = slot.position.end,
                                       .stable_offset = slot.position.stable,
                                       .start_offset = slot.position.start,
+                                      .preferred_replica = slot.fault ? -1 : slot.preferred,
                                       .records = std::move(slot.batches.bytes)};
     if (!reads_committed) return partition;
     partition.aborted.emplace();
@@ -325,12 +375,14 @@ kafka::fetch::Partition fetched(Slot& slot, bool reads_committed) {
 
 port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch::Request request) {
     using kafka::fetch::Response;
-    const FetchTerms terms{
+    const Rack rack(exchange, request.rack);
+    FetchTerms terms{
         .deadline = exchange.now() +
                     std::min<Duration>(milliseconds(size_of(request.wait_ms)), kFetchWaitMax),
         .bytes_min = std::min(size_of(request.bytes_min), topic::kFetchBytesMax / 4),
         .bytes_max = std::min(size_of(request.bytes_max), kResponseBytesMax),
-        .reads_committed = request.isolation != 0};
+        .reads_committed = request.isolation != 0,
+        .rack = rack};
     if (const Code code = FetchSession::begin_fetch(exchange, request); code != Code::None)
         co_return Response{.code = code};
     const bool has_names = co_await name_topics(exchange, request.topics);
@@ -342,6 +394,8 @@ port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch:
                 has_names ? Code::UnknownTopicId : Code::NotLeaderOrFollower);
     slots.check(exchange, Action::ReadTopic);
     co_await slots.locate(exchange);
+    const bool redirects = co_await rack.redirect(slots);
+    if (redirects) terms.bytes_min = 0;
     std::shared_ptr<Resting> resting = std::move(exchange.line->resting);
     const bool is_resumed = resting && resume(*resting, terms, exchange.now(), slots);
     if (!is_resumed) resting = std::make_shared<Resting>(exchange);
@@ -349,8 +403,9 @@ port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch:
     const bool is_old = exchange.version < kFirstFetchOfBatches;
     while (is_old && skip_to_messages(slots))
         co_await gather(exchange, terms, slots, resting->wait, false);
+    if (redirects) co_await look_at_redirected(exchange, slots);
     co_await slots.confirm_unknown(exchange);
-    if (rest(*resting, terms, slots)) exchange.line->resting = std::move(resting);
+    if (!redirects && rest(*resting, terms, slots)) exchange.line->resting = std::move(resting);
     // The user may have lost a right during the wait.
     if (exchange.line->user->restrictions() || exchange.line->user->acls)
         slots.check(exchange, Action::ReadTopic);

@@ -18,6 +18,7 @@ struct Slot {
     std::vector<topic::Aborted> aborted{};
     topic::Position position{};
     Fault fault{};
+    int32_t preferred = -1;  // the broker at which a consumer is to fetch this partition instead
 
     topic::Partition partition() const { return {std::string(topic), index}; }
     // A batch counts as at least a quarter of its decompressed size. That bounds what a topic with

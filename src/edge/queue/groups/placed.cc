@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/store/well_formed.h"
+#include "edge/queue/groups/owners.h"
 #include "facet/queue/requests.h"
 #include "wire/errors/kinds.h"
 
@@ -47,23 +48,6 @@ constexpr std::string_view kTooManyCopies =
     "ERR nothing was done: the messages of this script have more than 65536 copies "
     "(amqp-transaction-records-max)";
 
-bool is_unplaced(const execute::PlacedCall& call) {
-    return !call.words.empty() && call.command.facet == kv::Facet::Queues;
-}
-
-kv::Command batch_of(std::span<const execute::PlacedCall> calls) {
-    kv::Command batch{.op = kv::Op::Batch};
-    for (const execute::PlacedCall& call : calls)
-        if (is_unplaced(call)) batch.batch.push_back(call.command);
-    return batch;
-}
-
-Inquiry inquiry_about(std::span<const execute::PlacedCall> calls) {
-    Inquiry inquiry;
-    std::ignore = Placed(batch_of(calls), inquiry);
-    return inquiry;
-}
-
 class ScriptPlacer final : public execute::Placer {
 public:
     explicit ScriptPlacer(edge::Gateway& gateway) : gateway_(gateway.anchor.weak()) {}
@@ -72,6 +56,24 @@ private:
     using Routes = std::map<Bytes, queue::Route>;  // by question
 
     size_t groups() const { return gateway_.get() ? gateway_.get()->queue_group_count() : 0; }
+
+    kv::Facet owner(const execute::PlacedCall& call) const {
+        return gateway_.get() ? owner_of(*gateway_.get(), call.command) : call.command.facet;
+    }
+    bool is_unplaced(const execute::PlacedCall& call) const {
+        return !call.words.empty() && owner(call) == kv::Facet::Queues;
+    }
+    kv::Command batch_of(std::span<const execute::PlacedCall> calls) const {
+        kv::Command batch{.op = kv::Op::Batch};
+        for (const execute::PlacedCall& call : calls)
+            if (is_unplaced(call)) batch.batch.push_back(call.command);
+        return batch;
+    }
+    Inquiry inquiry_about(std::span<const execute::PlacedCall> calls) const {
+        Inquiry inquiry;
+        std::ignore = Placed(batch_of(calls), inquiry);
+        return inquiry;
+    }
 
     bool knows(std::span<const execute::PlacedCall> calls) const override {
         if (groups() == 0) return true;
@@ -101,6 +103,11 @@ private:
     }
 
     Result<> place(std::span<execute::PlacedCall> calls) override {
+        for (execute::PlacedCall& call : calls)
+            if (!call.words.empty() && owner(call) != call.command.facet) {
+                call.pieces = {call.command};
+                call.pieces[0].facet = owner(call);
+            }
         const kv::Command batch = batch_of(calls);
         if (groups() == 0 || batch.batch.empty()) return {};
         Inquiry inquiry;
@@ -216,8 +223,7 @@ Result<kv::Command> Placed::place(const kv::Command& whole, std::span<const queu
                     (call == queue::Call::Publish && are_routes_stale))) {
             senders.insert(kOwner);
         }
-        if (is_on_queues(command) && call == queue::Call::List)
-            lists.emplace_back(pieces_.size(), command);
+        if (is_on_queues(command) && is_list(command)) lists.emplace_back(pieces_.size(), command);
         are_routes_stale |= changes_topology(command);
         if (command.op != kv::Op::IfVersion) pieces_.push_back(pieces.size() - before);
     }

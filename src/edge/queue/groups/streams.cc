@@ -1,6 +1,7 @@
 #include "edge/queue/groups/streams.h"
 
 #include "core/store/well_formed.h"
+#include "edge/queue/groups/owners.h"
 #include "edge/shared/gateway.h"
 #include "wire/errors/kinds.h"
 
@@ -17,11 +18,22 @@ bool is_miss(const kv::Reply& reply) {
 
 bool Streams::wants(const execute::Request& request) const {
     return streams_.contains(request.stream) ||
-           (gateway_.queue_group_count() > 0 && has_queue_command(request.command));
+           (has_queue_command(request.command) &&
+            (gateway_.queue_group_count() > 0 || concerns_other_owner(request.command)));
+}
+
+bool Streams::concerns_other_owner(const kv::Command& whole) const {
+    if (!gateway_.has_own_groups()) return false;
+    const auto concerns = [this](const kv::Command& one) {
+        return one.facet == kv::Facet::Queues &&
+               (is_list(one) || owner_of(gateway_, one) != one.facet);
+    };
+    return concerns(whole) || std::ranges::any_of(whole.batch, concerns);
 }
 
 void Streams::execute(execute::Request request, execute::Completion done) {
     const Id id = request.stream;
+    send_to_owners(gateway_, request.command);
     const auto [at, is_new] = streams_.try_emplace(id);
     at->second.held.push_back({std::move(request), std::move(done), gateway_.now()});
     if (!is_new) return;
@@ -151,8 +163,10 @@ void Streams::on_outcome(Id id, Held& held, execute::Outcome outcome) {
 
 // `page` outlives the call of `done`. It becomes an error if a group does not answer.
 void Streams::fill_list(kv::Reply& page, kv::Command command, Finished done) {
-    const size_t groups = gateway_.queue_group_count();
-    const Finished one = after_all(groups + 1, std::move(done));
+    const bool has_figures = command.number == std::to_underlying(queue::Call::List);
+    const size_t groups = has_figures ? gateway_.queue_group_count() : 0;
+    const std::vector<kv::Facet> owners = further_owners(gateway_, command);
+    const Finished one = after_all(groups + owners.size() + 1, std::move(done));
     command.request = {};
     for (Group group = 1; group <= groups; ++group) {
         if (page.items.empty() || !directory_.ferry.has_keyspace(group)) {
@@ -165,6 +179,16 @@ void Streams::fill_list(kv::Reply& page, kv::Command command, Finished done) {
                 page = std::move(figures);
             else
                 queue::fill_page(page, std::move(figures));
+            one({});
+        });
+    }
+    for (const kv::Facet owner : owners) {
+        command.facet = owner;
+        directory_.ferry.ask(command, [&page, one, command](kv::Reply rows) {
+            if (rows.kind == kv::Reply::Kind::Error)
+                page = std::move(rows);
+            else if (page.kind != kv::Reply::Kind::Error)
+                merge_pages(command, page, std::move(rows));
             one({});
         });
     }

@@ -1,5 +1,5 @@
 // edge/queue/groups/streams.h: takes the requests with commands on queues to the groups of those
-// queues, in a cluster that has several groups.
+// queues, in a cluster that has several groups or owners.
 // 1. The requests of a connection leave in waves. A wave begins when the one before it is answered,
 //    and uses either only cached places or only fresh ones. So the commands on a queue keep their
 //    order, even if the queue is deleted and created again meanwhile.
@@ -40,6 +40,7 @@ private:
         Instant served;  // when a leader last answered one; the timeouts of the others start there
     };
 
+    bool concerns_other_owner(const kv::Command& whole) const;
     void begin_wave(Id id);
     void send_wave(Id id, const std::vector<queue::Route>& routes);
     void send(Id id, Held& held, std::span<const queue::Route> routes);

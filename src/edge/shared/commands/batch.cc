@@ -58,7 +58,7 @@ bool joins_alone(const Queued& part) { return joining_of(*part.spec).joins == Jo
 kv::Translation translate_part(const Client& client, const Queued& part, uint16_t database) {
     if (part.spec->by == CommandClass::Keyed)
         return kv::translate(*part.spec, part.request, database,
-                             client.gateway.limits(client.user));
+                             client.gateway.limits(client.user, database));
     auto flush = translate_span(*part.spec, part.request, database, client.user.has_whole_redis());
     if (auto* refused = std::get_if<Refused>(&flush)) return std::move(*refused);
     return kv::Translated{std::move(std::get<SpanAsked>(flush).command)};

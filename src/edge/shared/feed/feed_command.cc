@@ -39,8 +39,17 @@ std::expected<FeedQuestion, std::string_view> parse_feed(const Client& client,
         selection = {{Kind::Prefix}, words[2].str()};
     if (selection.filter.kind == Kind::Names || words.size() % 2 == 0)
         return std::unexpected(kFeedSyntax);
-    if (client.gateway.is_of_ap(words[2].str() + (selection.keyspace.empty() ? "" : ":")))
+    if (client.gateway.is_of_ap(words[2].str() + (selection.keyspace.empty() ? "" : ":"),
+                                client.stored_database()))
         return std::unexpected(kApTellsNoChanges);
+    if (const std::string own = client.gateway.own_keyspace_of(client.stored_database());
+        !own.empty()) {
+        // Such an application has no other keyspace, so the name stands for a prefix.
+        if (!selection.keyspace.empty() && selection.keyspace != "default" &&
+            selection.keyspace != own)
+            selection.filter.text = Bytes::copy(selection.keyspace + ":");
+        selection.keyspace = own;
+    }
     for (size_t i = 3; i < words.size(); i += 2) {
         const Bytes& value = words[i + 1];
         if (is(words[i], "cursor")) {

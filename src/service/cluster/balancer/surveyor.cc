@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "core/catalogue/regions.h"
 #include "service/cluster/balancer/sizes.h"
 #include "service/cluster/calls.h"
@@ -252,6 +253,7 @@ port::Task<ClusterView> Surveyor::survey() {
                                    is_pinned(*out.catalogue, group), !serves});
         out.view.groups.back().is_bulk = keyspace && kv::is_bulk(keyspace->facet());
         out.view.groups.back().goal = goal_of(*out.catalogue, out.view.groups.back().name);
+        if (MUTANT(node_survival_not_surveyed)) out.view.groups.back().goal.survives = {};
         // An idle group is no load, so the groups of topics, files and queues each form a pool.
         if (const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
             kv::is_numbered(facet))

@@ -330,7 +330,7 @@ private:
     // Said by the node that carries them on.
     void on_their_way() {
         using catalogue::State;
-        std::ranges::move(findings_of_ring_changes(scene_), std::back_inserter(found_));
+        std::ranges::move(findings_of_mode_changes(scene_), std::back_inserter(found_));
         // The keyspaces of a standby are changed at the primary. It reports its copy and its lag.
         if (site::is_standby(site::phase_of(scene_.catalogue))) return;
         for (const auto& k : scene_.catalogue.keyspaces) {
@@ -446,7 +446,8 @@ Finding finding_of_silent(const catalogue::Member& member, const Error& error,
         "Start the node as before: asterias serve --data ITS_DIRECTORY, with its ports "
         "(--peer-port " +
         std::to_string(member.peer.port) +
-        "). If it ends with exit code 5, the last lines of its log say why its directory cannot "
+        (member.state == catalogue::NodeState::Gateway ? ") and --gateway" : ")") +
+        ". If it ends with exit code 5, the last lines of its log say why its directory cannot "
         "take part. If its directory is lost, see docs/operate/recover.md, A directory is lost. If "
         "the machine is gone for good, run asterias node remove " +
         to_string(member.node) + ".";

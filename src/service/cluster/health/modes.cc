@@ -7,6 +7,7 @@
 #include "service/ap/coordinator.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
+#include "service/cluster/keyspaces/mode_change.h"
 #include "wire/members.h"
 
 namespace asterias::node {
@@ -232,9 +233,19 @@ std::vector<Finding> findings_of_mode(const Scene& scene, const replica::Status&
     return reporter.take();
 }
 
-std::vector<Finding> findings_of_ring_changes(const Scene& scene) {
+std::vector<Finding> findings_of_mode_changes(const Scene& scene) {
     std::vector<Finding> found;
     for (const Keyspace& k : scene.catalogue.keyspaces) {
+        if (!k.owner && is_between_modes(k.settings))
+            found.push_back(
+                {FindingCode::ModeChangeUnfinished,
+                 {},
+                 k.group(),
+                 k.name,
+                 "a change of the mode is unfinished, so do not rely on the new mode yet",
+                 "If no such command is running, start all nodes, and repeat asterias "
+                 "keyspace set " +
+                     k.name + " --mode MODE."});
         if (k.settings.mode != dial::Mode::Ap) continue;
         ModeReporter reporter(scene, k);
         reporter.look_at_ring_change();

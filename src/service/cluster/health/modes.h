@@ -17,7 +17,7 @@ const catalogue::Keyspace* ring_keyspace_of(const catalogue::Catalogue& catalogu
 // For a replica on this node. In the mode `ap` these are all of its findings.
 std::vector<Finding> findings_of_mode(const Scene& scene, const replica::Status& replica);
 // The rings that are changing. The leader of the system group reports them.
-std::vector<Finding> findings_of_ring_changes(const Scene& scene);
+std::vector<Finding> findings_of_mode_changes(const Scene& scene);
 
 // Why the ring cannot get rid of its old copies while only the nodes `up` answer, and the way out.
 // Empty if it can.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/catalogue/applications.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/regions.h"
 #include "core/catalogue/restore.h"
@@ -284,8 +285,8 @@ void KeyspaceChanger::create_for(kv::Facet facet) {
     if (known->find(kv::keyspace_name(facet))) return;
     // One change of the catalogue creates all groups of a large cluster, so one task is enough.
     const kv::Facet kind = kv::kind_of(facet);
-    const bool creates_all =
-        kv::is_bulk(facet) && bulk_group_count(*known, kind) > kv::kBulkGroupsLeast;
+    const bool creates_all = kv::is_bulk(facet) && !kv::is_of_application(facet) &&
+                             bulk_group_count(*known, kind) > kv::kBulkGroupsLeast;
     if (const kv::Facet task = creates_all ? kind : facet; creating_.insert(task).second)
         access_.scope().spawn("node.facet_keyspace", create_in_background(facet, task));
 }
@@ -322,6 +323,11 @@ port::Task<> KeyspaceChanger::add_bulk_groups() {
 
 // No lock exists before kv::Level::Packs. A keyspace that is being restored can be restored again.
 port::Task<std::string> KeyspaceChanger::locked_in(Catalogue known, std::string name) {
+    if (const auto own = catalogue::application_in(name)) {
+        const auto groups = facets_of_application(known, own->block);
+        if (std::ranges::any_of(groups, kv::is_chunks, &catalogue::Keyspace::facet))
+            name = kv::keyspace_name(kv::Facet::Files);
+    }
     const Feature* feature = access_.features().of(name);
     const catalogue::Keyspace* keyspace = known.find(name);
     if (!feature || !feature->find_locked || !keyspace || keyspace->state != State::Serving ||
@@ -359,7 +365,8 @@ port::Task<Result<admin::Plan>> KeyspaceChanger::check_drop(KeyspaceChange drop)
 
 port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChange change) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
-    if (change.what == KeyspaceChange::What::Drop && access_.features().of(change.name)) {
+    if (change.what == KeyspaceChange::What::Drop &&
+        (access_.features().of(change.name) || catalogue::application_in(change.name))) {
         const admin::Plan plan = CO_TRY(co_await check_drop(change));
         CO_TRY(plan.verdict());
         if (change.breaks_locks)

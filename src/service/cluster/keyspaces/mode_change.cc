@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "service/cluster/calls.h"
 #include "service/execute/copies.h"
 #include "service/node/shard/node_shard.h"
@@ -11,10 +12,6 @@ namespace {
 
 constexpr Duration kModeChangeTime = seconds(8), kFollowsTime = seconds(1);
 constexpr Duration kFollowsLook = milliseconds(5), kModeChangePause = milliseconds(100);
-
-bool is_between_modes(const catalogue::Settings& settings) {
-    return settings.mode == dial::Mode::Async && settings.terms.lag_ms == 0;
-}
 
 bool passes_between_modes(const catalogue::Settings& from, dial::Mode to) {
     return is_between_modes(from) || (from.mode == dial::Mode::Async) != (to == dial::Mode::Async);
@@ -70,6 +67,10 @@ port::Task<std::string> await_commits(ClusterAccess& access, KeyspaceId owner) {
 
 }  // namespace
 
+bool is_between_modes(const catalogue::Settings& settings) {
+    return settings.mode == dial::Mode::Async && settings.terms.lag_ms == 0;
+}
+
 port::Task<Result<catalogue::Catalogue>> change_mode(ClusterAccess& access, std::string name,
                                                      ClusterAccess::Change wished) {
     const Instant deadline = access.now() + kModeChangeTime;
@@ -84,7 +85,7 @@ port::Task<Result<catalogue::Catalogue>> change_mode(ClusterAccess& access, std:
         const bool passes = passes_between_modes(settings, mode);
         if (!has_begun && (passes || mode == dial::Mode::Sync))
             TRY(expect_all_nodes(now, connected));
-        is_last = !passes || now.generation == confirmed;
+        is_last = !passes || now.generation == confirmed || MUTANT(node_mode_changed_at_once);
         if (is_last) return next;
         if (is_between_modes(settings)) return now;
         settings.mode = dial::Mode::Async;

@@ -26,4 +26,7 @@ port::Task<Result<catalogue::Catalogue>> change_mode(ClusterAccess& access, std:
 // `payload`, or a later one, and that catalogue is on this node's disk.
 port::Task<Result<Bytes>> answer_follows(ClusterAccess& access, Bytes payload);
 
+// Whether the keyspace is in the step between `async` and another mode.
+bool is_between_modes(const catalogue::Settings& settings);
+
 }  // namespace asterias::node

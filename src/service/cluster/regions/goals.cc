@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "core/catalogue/applications.h"
 #include "core/catalogue/regions.h"
 #include "core/catalogue/units.h"
 #include "core/placement/fit.h"
+#include "core/users/users.h"
 
 namespace asterias::node {
 namespace {
@@ -108,13 +110,61 @@ std::vector<admin::Placement::Region> regions_in(const placement::View& view) {
     return regions;
 }
 
+users::Table users_in(const catalogue::Catalogue& known) {
+    return users::decode_table(known.section(catalogue::Section::Users)).value_or(users::Table());
+}
+
+// Returns the names of the goals that applications miss, with the reasons.
+std::map<std::string, std::string> shortfalls_of_applications(const catalogue::Catalogue& known) {
+    std::map<std::string, std::string> shortfalls;
+    const auto first = known.goals.lower_bound(std::string(catalogue::kApplicationStem));
+    if (first == known.goals.end() || catalogue::application_in_goal(first->first).empty())
+        return shortfalls;
+    const users::Table table = users_in(known);
+    for (const auto& [goal_name, goal] : known.goals) {
+        const std::string name(catalogue::application_in_goal(goal_name));
+        if (name.empty() || !table.users.contains(name)) continue;
+        const users::Application& own = table.users.at(name).application;
+        if (own.database != 0 && !catalogue::find_application(known, block_of(own.database)))
+            shortfalls[goal_name] = "the application " + name +
+                                    " was created without a goal, so its data lies in groups that "
+                                    "all applications share";
+        else if (goal.confines() && !own.names.empty())
+            shortfalls[goal_name] = "the application " + name + " owns " + own.names.front() +
+                                    ", whose data lies in groups that all applications share";
+    }
+    return shortfalls;
+}
+
 }  // namespace
+
+bool has_application(const catalogue::Catalogue& known, std::string_view name) {
+    const users::Table table = users_in(known);
+    return table.users.contains(std::string(name)) &&
+           table.users.at(std::string(name)).application.database != 0;
+}
+
+std::string shortfall_of_application(const catalogue::Catalogue& known,
+                                     const std::string& goal_name) {
+    return shortfalls_of_applications(known)[goal_name];
+}
+
+std::string advice_for_application(const catalogue::Catalogue& known, std::string_view goal_name) {
+    const std::string name(catalogue::application_in_goal(goal_name));
+    if (catalogue::find_application(known, name))
+        return "Move that data to the application's own names, and run asterias app set " + name +
+               " --names none";
+    return "To move it, store the goal, pause the application, make a backup, delete the "
+           "application, and run asterias restore --app " +
+           name + " with the --id of that backup";
+}
 
 admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& options) {
     admin::Placement all{.regions = regions_in(seen.view)};
     for (const auto& [ends, micros] : seen.view.round_trips_us)
         all.round_trips.push_back({ends.first, ends.second, micros});
     auto verdicts = verdicts_of(seen, true);
+    const auto shortfalls = shortfalls_of_applications(*seen.catalogue);
     auto goals = seen.catalogue->goals;
     if (verdicts.contains("system")) goals["system"] = goal_of(*seen.catalogue, "system");
     for (const auto& [name, goal] : goals) {
@@ -122,6 +172,11 @@ admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& opt
         auto& row = all.goals.emplace_back(name, goal.home, std::string(word_of(goal.survives)),
                                            goal.regions, goal.tags, verdict.groups, std::nullopt);
         if (verdict.groups > 0) row.met = !verdict.example;
+        if (const auto missed = shortfalls.find(name); missed != shortfalls.end()) {
+            row.met = false;
+            row.what = missed->second;
+            row.next = advice_for_application(*seen.catalogue, name) + ".";
+        }
         if (!verdict.example) continue;
         row.what = verdict.what();
         row.next = advice_for(seen, *verdict.example, options);
@@ -135,6 +190,13 @@ std::vector<Finding> findings_of_goals(const ClusterView& seen, const BalanceOpt
         if (const placement::Group* group = verdict.example)
             found.push_back({FindingCode::PlacementUnmet, group->leader, group->id, group->name,
                              verdict.what(), advice_for(seen, *group, options)});
+    for (const auto& [name, why] : shortfalls_of_applications(*seen.catalogue))
+        found.push_back({FindingCode::PlacementUnmet,
+                         {},
+                         {},
+                         name,
+                         why,
+                         advice_for_application(*seen.catalogue, name) + "."});
     return found;
 }
 

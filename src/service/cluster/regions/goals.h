@@ -14,4 +14,11 @@ std::vector<Finding> findings_of_goals(const ClusterView& seen, const BalanceOpt
 // has one region, if a partition has no leader, and for the mode ap.
 std::vector<admin::RegionCost> costs_of(const ClusterView& seen, std::string_view keyspace);
 
+bool has_application(const catalogue::Catalogue& known, std::string_view name);
+// Says why data of an application cannot follow the goal app:NAME, or returns an empty text.
+std::string shortfall_of_application(const catalogue::Catalogue& known,
+                                     const std::string& goal_name);
+// Returns the way out of that shortfall, without a full stop.
+std::string advice_for_application(const catalogue::Catalogue& known, std::string_view goal_name);
+
 }  // namespace asterias::node

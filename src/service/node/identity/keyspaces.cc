@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/catalogue/applications.h"
+
 namespace asterias::node {
 
 using catalogue::State;
@@ -75,20 +77,23 @@ router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
     for (const auto& k : catalogue.keyspaces) {
         if (k.entries_before) routes.entries_before[k.group()] = k.entries_before;
         if (k.owner) continue;
-        // Until the fence stands `default` serves it.
-        if (k.state == State::Founding || k.state == State::Fencing) continue;
+        const auto own = catalogue::application_in(k.name);
+        // Until the fence stands `default` serves it. It never serves an application's keys.
+        if (!own && (k.state == State::Founding || k.state == State::Fencing)) continue;
         const bool serves =
             k.state == State::Serving || k.state == State::Clearing || k.state == State::Closing;
         if (k.is_of_facet()) {
             routes.facets[k.facet()] = {k.id, serves ? k.group() : GroupId()};
             continue;
         }
+        if (own) routes.applications[own->block] = routes.keyspaces.size();
         routes.keyspaces.push_back({k.id,
                                     k.name,
                                     serves ? k.group() : GroupId(),
                                     {},
                                     k.settings.mode,
-                                    k.settings.terms.usual});
+                                    k.settings.terms.usual,
+                                    own ? own->block : uint16_t{0}});
         if (k.holds() || !serves) continue;
         for (const catalogue::Keyspace* holder : catalogue.holders_of(k.id))
             routes.keyspaces.back().partitions.push_back(

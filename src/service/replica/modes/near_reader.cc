@@ -12,6 +12,7 @@ namespace {
 
 // Questions go on for so long after a read, so that the next one finds a proof.
 constexpr Duration kWantedFor = seconds(30);
+constexpr Duration kEarlyWait = milliseconds(200);  // the gateway gives up after 250 ms
 constexpr Duration kPaceLeast = milliseconds(2), kPaceMost = seconds(1);
 constexpr size_t kUnansweredMax = 16, kProofsMax = 64, kElsewhereMax = 4;
 constexpr int64_t kDriftPart = 50;  // of an age is added to it, for clocks that differ in rate
@@ -134,7 +135,7 @@ void NearReader::submit(Incoming&& request) {
     if (group_.stopped() || applier_.is_witness() || !group_.damage().empty())
         return group_.answer(request.origin, {Answer::Kind::NotLeader, {}, {}, {}, {}});
     if (request.turned_away || request.command->keyspace != group_.keyspace ||
-        request.command->is_write() || waiting_.size() >= group_.parts.queue_max)
+        request.command->is_write() || waiting_.size() + early_.size() >= group_.parts.queue_max)
         return refuse(request);
     const Instant now = group_.now();
     const Duration pace =
@@ -145,8 +146,32 @@ void NearReader::submit(Incoming&& request) {
     }
     wanted_until_ = now + kWantedFor;
     wanted_ = std::max(wanted_, std::min(request.freshness.at_least, group_.core->last_index()));
-    waiting_.push_back(std::move(request));
+    if (group_.parts.bulk_window && applier_.in_engine() < request.freshness.at_least)
+        early_.emplace_back(std::move(request), now + kEarlyWait);
+    else
+        waiting_.push_back(std::move(request));
     group_.wake();
+}
+
+// The leader's notification about new records is quicker than its next message to this replica. A
+// question makes the leader send its commit index at once.
+void NearReader::review_early_reads() {
+    const Instant now = group_.now();
+    bool lacks_commit = false;
+    std::erase_if(early_, [&](auto& early) {
+        const LogIndex needed = early.first.freshness.at_least;
+        if (applier_.in_engine() >= needed || now >= early.second) {
+            waiting_.push_back(std::move(early.first));
+            return true;
+        }
+        wanted_ = std::max(wanted_, std::min(needed, group_.core->last_index()));
+        lacks_commit |= group_.core->commit() < needed;
+        return false;
+    });
+    if (!lacks_commit || unanswered_ > 0 || now < last_asked_ + kPaceLeast) return;
+    last_asked_ = now;
+    ++unanswered_;
+    ask_({now, applier_.in_engine()});
 }
 
 void NearReader::ask_if_due() {
@@ -174,12 +199,15 @@ void NearReader::on_position(Question question, const execute::Outcome& outcome)
 void NearReader::tick() {
     if (is_idle()) return;
     ask_if_due();
-    if (applier_.in_engine() < wanted_) group_.wake();
+    if (applier_.in_engine() < wanted_ || !early_.empty()) group_.wake();
 }
 
 void NearReader::run() {
     if (is_idle()) return;
-    if (applier_.in_engine() < wanted_ && wanted_ <= applier_.applied().index) applier_.hurry();
+    review_early_reads();
+    const bool is_applied = wanted_ <= applier_.applied().index ||
+                            (!early_.empty() && applier_.in_engine() < applier_.applied().index);
+    if (applier_.in_engine() < wanted_ && is_applied) applier_.hurry();
     while (proofs_.size() > 1 && proofs_[1].index <= applier_.in_engine())
         proofs_.pop_front();
     ask_if_due();

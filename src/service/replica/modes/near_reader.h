@@ -6,6 +6,7 @@
 //    measures the age of that proof.
 // 2. A read is answered if a proof is young enough, and the engine has its entry or lacks few
 //    enough writes. Any other is refused at once, and its gateway asks the leader.
+//    Only a read of records waits briefly for an entry that its gateway has heard of.
 // 3. So is a read that meets an expired key, a transaction or a move, which only a leader decides.
 #pragma once
 
@@ -67,7 +68,9 @@ public:
     void on_position(Question question, const execute::Outcome& outcome);
     void run();
     void tick();
-    bool is_idle() const { return waiting_.empty() && group_.now() >= wanted_until_; }
+    bool is_idle() const {
+        return waiting_.empty() && early_.empty() && group_.now() >= wanted_until_;
+    }
 
 private:
     struct Proof {
@@ -82,11 +85,13 @@ private:
     port::Task<> serve_elsewhere(Incoming request, Answer answer);
     void refuse(const Incoming& request) const;
     void ask_if_due();
+    void review_early_reads();
 
     Group& group_;
     Applier& applier_;
     const Ask ask_;
     std::deque<Incoming> waiting_;
+    std::vector<std::pair<Incoming, Instant>> early_;  // each waits until then for its entry
     std::deque<Proof> proofs_;  // ascending by age; the engine has the entry of the first at most
     Duration pace_{};           // of the questions, by the shortest age that reads ask for
     Instant pace_until_, wanted_until_, last_asked_;

@@ -1,0 +1,228 @@
+"""An application with a goal has groups of its own, which hold all its content."""
+import functools
+import os
+import pathlib
+
+import _kafka
+import pytest
+from _applications import App
+from _cli import REFUSED
+from _cluster import Cluster, kill_together
+from _regions import await_goals, in_regions, places
+from _resp import Error, attempt, encode, pipeline, refusal
+from _tap import PATIENCE, poll
+from _usage import MIB
+from _users import close, logged_in, operate, order
+
+DOORS = dict.fromkeys(("amqp", "kafka", "s3"), True)
+
+
+def eventually(action):
+    return poll(action, PATIENCE, "an answer", ignoring=(Error, AssertionError))
+
+
+def refused(node, *words, code=REFUSED):
+    done = operate(node, *words)
+    assert done.returncode == code, done
+    return done.stderr
+
+
+def keyspaces(node):
+    return [one["name"] for one in order(node, "keyspace", "list")["keyspaces"]]
+
+
+def store_everywhere(app, mark):
+    """Writes the bytes by each way that leaves content in another record or group."""
+    name, redis = app.name, app.redis
+    eventually(lambda: redis.call("SET", "cart:1", mark))
+    redis.call("EVAL", "redis.call('SELECT', 3) redis.call('SET', 'unnamed', ARGV[1])", 0, mark)
+    with logged_in(app.node, "root") as root:
+        root.call("SELECT", app.row()["database"])
+        root.call("EVAL", "redis.call('QUEUE.PUT', ARGV[1], ARGV[2])", 0, f"@{name}/scripted", mark)
+    put = ["QUEUE.PUT", f"@{name}/joined", mark]
+    assert len(pipeline(redis, ["MULTI"], ["RPUSH", "list", mark], put, ["EXEC"])[-1]) == 2
+    with app.amqp() as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        channel.queue_declare("dead", durable=True)
+        letters = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
+        channel.queue_declare("jobs", durable=True, arguments=letters)
+        reply_queue = channel.queue_declare("", exclusive=True).method.queue
+        for queue in "jobs", reply_queue:
+            channel.basic_publish("", queue, mark)
+        channel.basic_reject(channel.basic_get("jobs")[0].delivery_tag, requeue=False)
+    with app.kafka() as wire:
+        topic = wire.create(6, name=f"{name}.log")
+        for index in range(6):
+            poll(lambda at=index: wire.produce(topic, _kafka.batch(mark), at)[0] == 0, PATIENCE,
+                 "a record")
+    app.s3.put_object(Bucket=name, Key="small", Body=mark)
+    app.s3.put_object(Bucket=name, Key="large", Body=mark * (5 * MIB // len(mark)))
+
+
+def expect_content(node, name, mark):
+    app = eventually(lambda: App(node, name, verb="password"))
+    redis = app.redis
+    assert eventually(lambda: redis.call("GET", "cart:1")) == mark
+    assert sorted(redis.call("KEYS", "*")) == [b"cart:1", b"list"]
+    assert pipeline(redis, ["SELECT", 3], ["GET", "unnamed"], ["SELECT", 0])[1] == mark
+    for queue in "scripted", "joined", "dead":
+        peeked = eventually(functools.partial(redis.call, "QUEUE.PEEK", f"@{name}/{queue}"))
+        assert mark in peeked[0], queue
+    with app.kafka() as wire:
+        for index in range(6):
+            (record,) = poll(lambda at=index: wire.fetch(f"{name}.log", 0, at)[2], PATIENCE, "a read")
+            assert mark in repr(record).encode()
+    for key in "small", "large":
+        assert app.s3.get_object(Bucket=name, Key=key)["Body"].read().startswith(mark)
+
+
+def has_on_disk(node, mark):
+    def has(path):
+        try:
+            return path.is_file() and mark in path.read_bytes()
+        except FileNotFoundError:
+            return False
+
+    return any(map(has, pathlib.Path(node.data).rglob("*")))
+
+
+def test_no_byte_of_a_confined_application_lies_outside_its_region(start_cluster, tmp_path):
+    cluster, nodes = in_regions(start_cluster, *3 * ["us"], *3 * ["eu"], **DOORS)
+    first, outside, inside = cluster.nodes[0], cluster.nodes[:3], cluster.nodes[3:]
+    cluster.keyspace("create", "cart")
+    close(cluster)
+    order(first, "placement", "set", "--home", "us")
+    order(first, "placement", "set", "app:shop", "--regions", "eu")
+    await_goals(first, order)
+    marks = {name: os.urandom(24).hex().encode() for name in ("shop", "blog")}
+    for name, mark in marks.items():
+        store_everywhere(App(first, name), mark)
+    await_goals(first, order)
+    own = order(first, "app", "list", "shop")["applications"][0]["keyspace"]
+    block = own.removeprefix("app:shop:")
+    placed = {name: set(at) for name, (_, at) in places(first, nodes, order).items() if block in name}
+    assert len(placed) == 10 and all(at == {"eu"} for at in placed.values()), placed
+    assert any(has_on_disk(node, marks["blog"]) for node in outside)
+    assert all(has_on_disk(node, marks["shop"]) for node in inside)
+
+    # A lost node is not replaced abroad.
+    (number,) = (number for number, node in nodes.items() if node is inside[2])
+    kill_together(inside[2:])
+    order(first, "node", "drain", number, "--force", "--no-wait")
+    poll(lambda: "its goal is --regions eu" in operate(first, "why").stdout, PATIENCE, "a finding")
+    expect_content(first, "shop", marks["shop"])
+    assert not any(has_on_disk(node, marks["shop"]) for node in outside)
+
+    order(first, "backup", tmp_path / "saved")
+    copy = ("restore", tmp_path / "saved", "--app", "shop", "--as", "copy")
+    assert "placement set app:copy --regions eu" in refused(first, *copy)
+    kill_together(inside[:2])
+    expect_content(first, "blog", marks["blog"])
+
+
+@pytest.fixture(scope="module")
+def node():
+    with Cluster(nodes=1, shards=2, options=["--region", "eu"], **DOORS) as cluster:
+        close(cluster)
+        (only,) = cluster.nodes
+        poll(lambda: order(only, "node", "list")["nodes"][0]["region"], PATIENCE, "the region")
+        yield only
+        cluster.expect_alive()
+
+
+def confined(node, name):
+    order(node, "placement", "set", f"app:{name}", "--regions", "eu")
+    return App(node, name)
+
+
+@pytest.mark.parametrize("partitions", [1, 3])
+def test_its_redis_is_whole(node, partitions):
+    app = confined(node, f"redis{partitions}")
+    redis, own = app.redis, app.row()["keyspace"]
+    order(node, "keyspace", "set", own, "--partitions", partitions)
+    keys = [b"k%d" % number for number in range(30)]
+    redis.call("MSET", *(word for key in keys for word in (key, key)))
+    cursor, found = redis.call("SCAN", 0, "COUNT", 7)
+    while cursor != b"0":
+        cursor, more = redis.call("SCAN", cursor, "COUNT", 7)
+        found += more
+    assert set(found) == set(keys) and redis.call("DBSIZE") == 30
+    assert app.script("return #redis.call('KEYS', 'k*')") == 30
+    digest = redis.call("SCRIPT", "LOAD", "return redis.call('RENAME', 'k1', 'k2')")
+    assert redis.call("EVALSHA", digest, 0) == "OK" and redis.call("GET", "k2") == b"k1"
+    assert redis.call("MOVE", "k3", 5) == 1
+    for wait, wake in [
+        (["BLPOP", "a:list", 0], ["RPUSH", "a:list", "x"]),
+        (["QUEUE.TAKE", f"@{app.name}/q", "WAIT", 600_000], ["QUEUE.PUT", f"@{app.name}/q", "x"]),
+    ]:
+        with app.connect() as waiter:
+            waiter.send(encode(*wait))
+            poll(lambda: b"blocked_clients:1" in redis.call("INFO", "clients"), PATIENCE, "a wait")
+            redis.call(*wake)
+            assert "b'x'" in repr(waiter.reply())
+    with logged_in(node, "root") as root:
+        database = app.row()["database"]
+        root.call("SELECT", database)
+        assert root.call("GET", "k4") == b"k4" and isinstance(attempt(root, "MOVE", "k4", 0), Error)
+        mixed = ["MULTI"], ["SET", "a", 1], ["SELECT", 0], ["SET", "a", 1], ["EXEC"]
+        assert "keyspace of its own" in str(pipeline(root, *mixed)[-1])
+    redis.call("FLUSHALL")
+    poll(lambda: app.row().get("keys") == 0, PATIENCE, "no key")
+
+
+def test_lists_show_the_queues_of_all_owners_in_order(node):
+    apps = [confined(node, "list-a"), App(node, "list-b"), confined(node, "list-c")]
+    names = [f"@{app.name}/{number}".encode() for app in apps for number in range(3)]
+    with logged_in(node, "root") as root:
+        for name in names:
+            root.call("QUEUE.CREATE", name)
+        listed = []
+        while page := root.call("QUEUE.LIST", "PREFIX", "@list", "COUNT", 2,
+                                *(["AFTER", listed[-1]] if listed else [])):
+            listed += [row[1] for row in page]
+        assert listed == names
+        hosts = root.call("VHOST.LIST")
+        assert hosts == [b"/", *sorted(set(hosts) - {b"/"})] and b"list-c" in hosts
+    assert [row[1] for row in apps[0].redis.call("QUEUE.LIST", "PREFIX", "@list-a/")] == names[:3]
+
+
+def test_a_deletion_leaves_nothing_and_takes_no_copy_of_a_file_along(node):
+    before = keyspaces(node)
+    app, mark = confined(node, "gone"), 40 * b"x"
+    store_everywhere(app, mark)
+    own = app.row()["keyspace"]
+    assert "app delete gone" in refused(node, "keyspace", "drop", "--force", own)
+    with logged_in(node, "root") as root:
+        root.call("FILE.CREATE", "kept")
+        root.call("FILE.COPY", "gone/large", "kept/large")
+        assert "would have to move" in refusal(root, "FILE.RENAME", "gone/small", "kept/small")
+        order(node, "app", "delete", "gone", "--yes")
+        assert not [name for name in keyspaces(node) if own.split(":")[2] in name], before
+        assert root.call("FILE.GET", "kept/large").startswith(mark)
+    assert App(node, "gone").row()["keyspace"] == own
+
+
+def test_an_older_application_moves_by_a_restore(node, tmp_path, start_cluster):
+    mark = 40 * b"y"
+    store_everywhere(App(node, "old"), mark)
+    goal = ("placement", "set", "app:old", "--regions", "eu")
+    assert "Write app:old" in refused(node, "placement", "set", "old", "--regions", "eu")
+    assert "created without a goal" in refused(node, *goal)
+    order(node, *goal, "--force")
+    poll(lambda: "restore --app old" in operate(node, "why").stdout, PATIENCE, "the way out")
+    saved = order(node, "backup", tmp_path / "shared")["id"]
+    order(node, "app", "delete", "old", "--yes")
+    order(node, "restore", tmp_path / "shared", "--app", "old", "--id", saved)
+    order(node, "app", "set", "old", "--no-paused")
+    assert order(node, "app", "list", "old")["applications"][0]["keyspace"]
+    expect_content(node, "old", mark)
+    assert "leave out --names" in refused(node, "app", "set", "old", "--names", "bucket:media")
+
+    saved = order(node, "backup", tmp_path / "own")["id"]
+    order(node, "restore", tmp_path / "own", "--app", "old", "--id", saved, "--yes")
+    expect_content(node, "old", mark)
+    other = start_cluster(nodes=1, **DOORS)
+    close(other)
+    order(other.nodes[0], "restore", tmp_path / "own")
+    expect_content(other.nodes[0], "old", mark)

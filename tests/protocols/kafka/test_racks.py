@@ -1,0 +1,49 @@
+"""A consumer with client.rack reads from a replica in that region."""
+import _kafka
+import confluent_kafka
+from _cli import asterias
+from _regions import await_goals, in_regions
+from _tap import PATIENCE, poll
+
+NEAR_READS = "asterias_router_bounded_reads_total"
+OFFSET_OUT_OF_RANGE = 1
+
+
+def fetch(wire, rack, offset=0):
+    topics = [{"name": "t", "partitions": [{"index": 0, "offset": offset, "bytes_max": 1 << 20}]}]
+    return wire.call("Fetch", 11, topics=topics, rack=rack).topics[0].partitions[0]
+
+
+def test_a_consumer_is_sent_to_its_region_and_misses_no_record_there(start_cluster):
+    cluster, nodes = in_regions(start_cluster, "eu", "us", "asia", kafka=True)
+    home, away, _ = cluster.nodes
+    asterias(home, "placement", "set", "--home", "eu", "--survive", "region")
+    _kafka.wait_for_brokers(cluster)
+    with _kafka.Wire(home) as leader, _kafka.Wire(away) as follower:
+        leader.create(name="t")
+        poll(lambda: leader.produce("t", _kafka.batch(b"0"))[0] == 0, PATIENCE, "a record")
+        await_goals(home)
+        brokers = leader.call("Metadata", 8).brokers
+        assert {one.id: one.rack for one in brokers} == {n: at.region for n, at in nodes.items()}
+        for rack in "us", "US", "us/z1", "z1":
+            poll(lambda name=rack: nodes.get(fetch(leader, name).preferred_replica) is away,
+                 PATIENCE, rack)
+        sent_on = fetch(leader, "us")
+        assert (sent_on.code, sent_on.end_offset, sent_on.records) == (0, 1, b"")
+        for wire, rack in (leader, "eu"), (leader, "mars"), (follower, "us"), (follower, "asia"):
+            served = fetch(wire, rack)
+            assert served.preferred_replica == -1 and served.records, rack
+        assert fetch(follower, "us", offset=2).code == OFFSET_OUT_OF_RANGE
+
+        # A missed notification would hold a record back for longer than the test waits.
+        settings = {"bootstrap.servers": _kafka.servers(home), "group.id": "g", "client.rack": "us"}
+        consumer = confluent_kafka.Consumer(settings | {"fetch.wait.max.ms": 20_000})
+        consumer.assign([confluent_kafka.TopicPartition("t", 0, 0)])
+        before = away.metric(NEAR_READS)
+        for number in range(40):
+            assert poll(lambda: consumer.poll(0.05), PATIENCE, "a record").value() == b"%d" % number
+            assert leader.produce("t", _kafka.batch(b"%d" % (number + 1)))[0] == 0
+        assert away.metric(NEAR_READS) - before >= 30
+        away.kill()
+        poll(lambda: fetch(leader, "us").records, PATIENCE, "the leader serves the lost region")
+        consumer.close()
