@@ -4,12 +4,14 @@ from _cluster import Cluster
 from _tap import PATIENCE, poll
 
 
-def in_regions(start_cluster, *regions, **doors):
+def in_regions(start_cluster, *regions, options=(), has_distances=False, **doors):
     """Each node is in a zone of its own. Returns the cluster, and its nodes by their numbers."""
-    cluster = Cluster(nodes=len(regions), options=["--replace-after", "0"], **doors)
+    cluster = Cluster(nodes=len(regions), options=["--replace-after", "0", *options], **doors)
     for node, region in zip(cluster.nodes, regions):
         node.region = region
         node.options = [*node.options, "--region", region.upper(), "--zone", f"z{node.index}"]
+    if has_distances:
+        cluster.set_distances(lambda *_: 0)
     start_cluster(cluster)
 
     def are_listed():

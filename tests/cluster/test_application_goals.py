@@ -69,9 +69,10 @@ def expect_content(node, name, mark):
     for queue in "scripted", "joined", "dead":
         peeked = eventually(functools.partial(redis.call, "QUEUE.PEEK", f"@{name}/{queue}"))
         assert mark in peeked[0], queue
+    topic = f"{name}.log"
     with app.kafka() as wire:
         for index in range(6):
-            (record,) = poll(lambda at=index: wire.fetch(f"{name}.log", 0, at)[2], PATIENCE, "a read")
+            (record,) = poll(lambda at=index: wire.fetch(topic, 0, at)[2], PATIENCE, "a record")
             assert mark in repr(record).encode()
     for key in "small", "large":
         assert app.s3.get_object(Bucket=name, Key=key)["Body"].read().startswith(mark)
@@ -101,8 +102,8 @@ def test_no_byte_of_a_confined_application_lies_outside_its_region(start_cluster
     await_goals(first, order)
     own = order(first, "app", "list", "shop")["applications"][0]["keyspace"]
     block = own.removeprefix("app:shop:")
-    placed = {name: set(at) for name, (_, at) in places(first, nodes, order).items() if block in name}
-    assert len(placed) == 10 and all(at == {"eu"} for at in placed.values()), placed
+    placed = [at for name, (_, at) in places(first, nodes, order).items() if block in name]
+    assert placed == 10 * [3 * ["eu"]]
     assert any(has_on_disk(node, marks["blog"]) for node in outside)
     assert all(has_on_disk(node, marks["shop"]) for node in inside)
 
@@ -117,6 +118,8 @@ def test_no_byte_of_a_confined_application_lies_outside_its_region(start_cluster
     order(first, "backup", tmp_path / "saved")
     copy = ("restore", tmp_path / "saved", "--app", "shop", "--as", "copy")
     assert "placement set app:copy --regions eu" in refused(first, *copy)
+    for thing in ("--topic", "shop.log"), ("--queue", "@shop/dead"), ("--bucket", "shop"):
+        assert "app:shop is confined" in refused(first, *copy[:2], *thing, "--as", "leak")
     kill_together(inside[:2])
     expect_content(first, "blog", marks["blog"])
 
@@ -188,32 +191,39 @@ def test_lists_show_the_queues_of_all_owners_in_order(node):
 
 
 def test_a_deletion_leaves_nothing_and_takes_no_copy_of_a_file_along(node):
-    before = keyspaces(node)
     app, mark = confined(node, "gone"), 40 * b"x"
     store_everywhere(app, mark)
     own = app.row()["keyspace"]
-    assert "app delete gone" in refused(node, "keyspace", "drop", "--force", own)
+    assert "app delete gone" in refused(node, "keyspace", "drop", "--force", "app:gone")
+    exported = operate(node, "apply", "--export").stdout
+    assert not order(node, "apply", "-", "--dry-run", stdin=exported)["changes"]
     with logged_in(node, "root") as root:
         root.call("FILE.CREATE", "kept")
         root.call("FILE.COPY", "gone/large", "kept/large")
         assert "would have to move" in refusal(root, "FILE.RENAME", "gone/small", "kept/small")
         order(node, "app", "delete", "gone", "--yes")
-        assert not [name for name in keyspaces(node) if own.split(":")[2] in name], before
+        assert not [name for name in keyspaces(node) if own.split(":")[2] in name]
         assert root.call("FILE.GET", "kept/large").startswith(mark)
     assert App(node, "gone").row()["keyspace"] == own
 
 
 def test_an_older_application_moves_by_a_restore(node, tmp_path, start_cluster):
     mark = 40 * b"y"
-    store_everywhere(App(node, "old"), mark)
+    app = App(node, "old")
+    store_everywhere(app, mark)
+    app.s3.put_bucket_versioning(Bucket="old", VersioningConfiguration={"Status": "Enabled"})
+    app.s3.put_object(Bucket="old", Key="small", Body=mark, Tagging="a=b")
     goal = ("placement", "set", "app:old", "--regions", "eu")
     assert "Write app:old" in refused(node, "placement", "set", "old", "--regions", "eu")
     assert "created without a goal" in refused(node, *goal)
     order(node, *goal, "--force")
     poll(lambda: "restore --app old" in operate(node, "why").stdout, PATIENCE, "the way out")
     saved = order(node, "backup", tmp_path / "shared")["id"]
+    restore = ("restore", tmp_path / "shared", "--app", "old", "--id", saved)
+    losses = refused(node, *restore, "--dry-run")
+    assert "1 older version" in losses and "object locks of 1 file" in losses
     order(node, "app", "delete", "old", "--yes")
-    order(node, "restore", tmp_path / "shared", "--app", "old", "--id", saved)
+    order(node, *restore)
     order(node, "app", "set", "old", "--no-paused")
     assert order(node, "app", "list", "old")["applications"][0]["keyspace"]
     expect_content(node, "old", mark)
@@ -222,7 +232,14 @@ def test_an_older_application_moves_by_a_restore(node, tmp_path, start_cluster):
     saved = order(node, "backup", tmp_path / "own")["id"]
     order(node, "restore", tmp_path / "own", "--app", "old", "--id", saved, "--yes")
     expect_content(node, "old", mark)
-    other = start_cluster(nodes=1, **DOORS)
+    other, _ = in_regions(start_cluster, "eu", "us", **DOORS)
     close(other)
-    order(other.nodes[0], "restore", tmp_path / "own")
-    expect_content(other.nodes[0], "old", mark)
+    first, whole = other.nodes[0], ("restore", tmp_path / "own")
+    assert "old had a goal" in refused(first, *whole)
+    order(first, *goal, "--force")
+    assert "app:old allows too few nodes" in refused(first, *whole)
+    for name in keyspaces(node):
+        if name.startswith("app:"):
+            order(first, "placement", "set", name.rsplit(":", 1)[0], "--regions", "eu,us")
+    order(first, *whole)
+    expect_content(first, "old", mark)

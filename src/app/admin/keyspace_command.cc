@@ -358,10 +358,25 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
     return change;
 }
 
+// The keyspace of an application may be named without its number.
+std::string full_name_of(const AdminTarget& target, const std::string& name) {
+    const node::CataloguePtr known = target.access.catalogue();
+    const auto* own = catalogue::find_application(*known, catalogue::application_in_goal(name));
+    return own ? own->name : name;
+}
+
+Result<node::KeyspaceChange> keyspace_change_of(const AdminTarget& target,
+                                                const Arguments& arguments) {
+    node::KeyspaceChange change = TRY(keyspace_change_of(arguments));
+    change.name = full_name_of(target, change.name);
+    return change;
+}
+
 AdminReply list_keyspaces(const AdminTarget& target, const Arguments& arguments) {
     const bool describes = arguments.op() == "describe";
     auto list = CO_TRY(co_await target.cluster.keyspaces().list(
-        arguments.text("name"), describes || arguments.flag("usage"), may_see_key(target)));
+        full_name_of(target, arguments.text("name")), describes || arguments.flag("usage"),
+        may_see_key(target)));
     if (describes && !target.access.round_trips().empty()) {
         const node::ClusterView seen = co_await target.cluster.surveyor().survey();
         for (admin::KeyspaceList::Keyspace& keyspace : list.keyspaces)
@@ -372,7 +387,7 @@ AdminReply list_keyspaces(const AdminTarget& target, const Arguments& arguments)
 }
 
 AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) {
-    const auto change = CO_TRY(keyspace_change_of(arguments));
+    const auto change = CO_TRY(keyspace_change_of(target, arguments));
     co_return json_or_error(co_await target.cluster.keyspaces().plan(change));
 }
 
@@ -402,7 +417,7 @@ Result<void> check_application_keyspace(const AdminTarget& target,
 
 AdminReply check_keyspace_drop(const AdminTarget& target, const Arguments& arguments) {
     const Arguments order = CO_TRY(checked_arguments(arguments, {"drop"}));
-    const auto drop = CO_TRY(keyspace_change_of(order));
+    const auto drop = CO_TRY(keyspace_change_of(target, order));
     CO_TRY(check_application_keyspace(target, drop));
     co_return json_or_error(co_await target.cluster.keyspaces().check_drop(drop));
 }
@@ -417,7 +432,7 @@ AdminReply note_restore(const AdminTarget& target, const Arguments& arguments) {
 AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments) {
     if (arguments.op() == "drop") CO_TRY(expect_no_dry_run(arguments));
     if (arguments.has("dry_run")) co_return invalid("dry_run: send a GET with op=plan instead");
-    const auto change = CO_TRY(keyspace_change_of(arguments));
+    const auto change = CO_TRY(keyspace_change_of(target, arguments));
     CO_TRY(check_application_keyspace(target, change));
     co_return json_or_error(co_await target.cluster.keyspaces().apply(change));
 }

@@ -22,7 +22,8 @@ using placement::Survival;
 struct GoalChange {
     std::string name, goal;  // the options that now hold for the keyspace
     bool exists = false;
-    JSON_FIELDS(name, goal, exists)
+    std::string warning{};
+    JSON_FIELDS(name, goal, exists, warning)
 };
 
 // A shell would expand `*`, so the name may be left out.
@@ -116,8 +117,10 @@ AdminReply change_goal(const AdminTarget& target, const Arguments& arguments) {
     CO_TRY(expect_no_dry_run(arguments));
     const Goal goal = CO_TRY(goal_in(arguments));
     const std::string name = goal_name_in(arguments);
+    bool was_confined = false;
     const node::ClusterAccess::Change change =
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+        was_confined = goal_of(now, name).confines();
         catalogue::Catalogue next = TRY(with_goal(now, name, goal));
         TRY(plan_of_goal(next, arguments).verdict());
         return next;
@@ -125,7 +128,13 @@ AdminReply change_goal(const AdminTarget& target, const Arguments& arguments) {
     const auto stored = CO_TRY(co_await target.access.change_catalogue(change));
     const bool exists = name == catalogue::kAllKeys || name.starts_with('@') || stored.find(name) ||
                         node::has_application(stored, catalogue::application_in_goal(name));
-    co_return admin::to_json(GoalChange{name, options_of(goal_of(stored, name)), exists});
+    std::string warning = node::shortfall_of_application(stored, name);
+    if (!warning.empty())
+        warning = "The goal is stored, but " + warning + ". " +
+                  node::advice_for_application(stored, name) + ".";
+    else if (was_confined && !goal_of(stored, name).confines())
+        warning = "The confinement is lifted, so the data may move to any region.";
+    co_return admin::to_json(GoalChange{name, options_of(goal_of(stored, name)), exists, warning});
 }
 
 std::string text_of(const GoalChange& change) {
@@ -174,7 +183,8 @@ void print_goals(const json::Value& reply, const Arguments&) {
                          !goal.met   ? "-"
                          : *goal.met ? "yes"
                                      : "no"});
-        if (goal.what) missed += *goal.what + ". " + goal.next.value_or("") + "\n";
+        const std::string line = goal.what.value_or("") + ". " + goal.next.value_or("") + "\n";
+        if (goal.what && !missed.contains(line)) missed += line;
     }
     const std::string below = all.goals.empty() ? "No keyspace has a goal.\n" : table_text(goals);
     std::fputs((table_text(regions) + "\n" + below + missed).c_str(), stdout);
@@ -184,7 +194,8 @@ int run_goal_change(Invocation& call) {
     if (call.arguments.flag("dry_run"))
         return run_check(call, {"name", "home", "survive", "regions", "tags", "force"});
     const std::string body = TRY_OR_EXIT(call.ask());
-    return call.print(body, text_of(admin::from_text<GoalChange>(body)));
+    const auto change = admin::from_text<GoalChange>(body);
+    return call.print(body, change.warning.empty() ? text_of(change) : change.warning);
 }
 
 }  // namespace

@@ -34,6 +34,7 @@ std::string subject_of(const admin::Finding& finding) {
     // The node that has judged a server need not be one of those that run it.
     if (finding.code.starts_with("sql-")) return "PostgreSQL";
     if (!finding.node && !finding.nodes && finding.keyspace.empty()) return "the cluster";
+    if (!finding.node && !finding.nodes && !finding.keyspaces) return finding.keyspace;
     constexpr size_t kNamedMost = 8;  // --json lists all
     const auto number = [](NodeId node) { return to_string(node); };
     std::string text = finding.nodes ? "nodes " + join_first(*finding.nodes, kNamedMost, number)

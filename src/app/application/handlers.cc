@@ -416,10 +416,12 @@ json::Object figures_of(const Holdings& found, uint64_t quota) {
         .add("other_bytes", found.other_bytes);
 }
 
-port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr account) {
+port::Task<json::Object> row_of(AdminRunner& admin_runner, edge::AccountPtr account,
+                                bool is_reachable) {
     const users::Application& own = account->user.application;
     Owner owner = owner_of(*account);
-    const auto found = co_await edge_application::measure(admin_runner, std::move(owner));
+    Result<Holdings> found = fail(Errc::Unavailable, "its groups have no leader; run asterias why");
+    if (is_reachable) found = co_await edge_application::measure(admin_runner, std::move(owner));
     json::Object row;
     row.add("name", account->name)
         .add("enabled", account->user.enabled)
@@ -503,9 +505,12 @@ AdminReply list(const AdminTarget& target, const Arguments& arguments) {
     json::Array rows;
     std::optional<std::string> next;
     for (const edge::AccountPtr& account : wanted) {
-        json::Object row = co_await row_of(admin_runner, account);
         const node::CataloguePtr now = target.access.catalogue();
         const catalogue::Keyspace* own = catalogue::find_application(*now, account->name);
+        // A lost region must not use up the time of the page.
+        const uint16_t block = block_of(account->user.application.database);
+        const bool is_reachable = !own || !target.access.lacks_leader(kv::queue_owner_of(block));
+        json::Object row = co_await row_of(admin_runner, account, is_reachable);
         row.add("keyspace", own ? std::optional(own->name) : std::nullopt)
             .add("confined", is_confined(target, account->name));
         rows.add(row);

@@ -7,6 +7,7 @@
 #include "base/ascii.h"
 #include "client/console/text.h"
 #include "client/reply_map.h"
+#include "core/catalogue/applications.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/partitions.h"
 #include "core/dial/words.h"
@@ -57,7 +58,8 @@ Result<Objects> read_keyspaces(const Kind& kind, Cluster& cluster) {
     Objects all;
     const json::Value reply = TRY(cluster.get("keyspace"));
     for (const json::Value& row : reply.array("keyspaces")) {
-        if (row.string("name").starts_with('@')) continue;
+        if (row.string("name").starts_with('@') || catalogue::application_in(row.string("name")))
+            continue;
         Object& object = all[row.string("name")];
         for (const Field& field : kind.fields) {
             std::string member = field.name + (field.type == Type::Time ? "_ms" : "");

@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include "core/catalogue/applications.h"
 #include "core/catalogue/nodes.h"
+#include "core/catalogue/units.h"
 
 namespace asterias::catalogue::regions_test {
 namespace {
@@ -37,6 +39,43 @@ struct Regions : testing::Test {
     Catalogue c;
     std::vector<Birth> connected;
 };
+
+TEST(GroupsOfApplications, EachHasOneNameAndOneKind) {
+    for (const uint16_t block : {kFirstApplicationDatabase, block_of(kLastApplicationDatabase)})
+        for (const kv::Facet kind : kv::kOwnKinds) {
+            const size_t last = kind == kv::Facet::QueueGroup ? 0 : kv::kOwnGroups - 1;
+            const kv::Facet group = kv::bulk_group(kind, kv::own_groups(block).first + last);
+            EXPECT_EQ(kv::facet_of(kv::keyspace_name(group)), group);
+            EXPECT_EQ(kv::kind_of(group), kind);
+            EXPECT_EQ(kv::application_of(group), block);
+        }
+    for (const char* name : {"@files.4097.1", "@files.4096.5", "@files.16.1", "@queues.4096.2",
+                             "@files.4096.", "@files.04096.1", "@files.4096.1.1", "@files.65008.1"})
+        EXPECT_EQ(kv::facet_of(name), kv::Facet::None) << name;
+    for (const char* name : {"app:shop", "app::4096", "app:shop:4097", "app:a:b:4096", "app:4096"})
+        EXPECT_FALSE(application_in(name)) << name;
+}
+
+TEST_F(Regions, TheGroupsOfAnApplicationHaveItsGoalAndGoWithItsKeyspace) {
+    const auto create = [this](const std::string& name) {
+        auto next = with(c, Wish{name, 1, false, {{NodeId(4)}}});
+        if (next) c = decode_catalogue(encode(*next)).value();
+        return next.has_value();
+    };
+    set("@topics", {.home = "eu"});
+    set("app:shop", {.regions = {"us", "asia"}});
+    EXPECT_FALSE(create("@topics.4096.1"));
+    EXPECT_TRUE(create("app:shop:4096") && create("@topics.4096.1"));
+    EXPECT_FALSE(create("app:blog:4096") || create("app:shop:4112"));
+    for (const char* name : {"@topics.4096.2", "@queues.4096.1", "app:shop:4096~9"})
+        EXPECT_EQ(founders(name), "us us asia ") << name;
+    EXPECT_EQ(bulk_group_count(c, kv::Facet::Log), kv::kBulkGroupsLeast);
+    in(c, c.find("app:shop:4096")->id).state = State::Serving;
+    EXPECT_FALSE(without_unit(c, "app:shop:4096", false));
+    c = without_unit(c, "app:shop:4096", true).value();
+    EXPECT_EQ(c.find("@topics.4096.1")->state, State::Closing);
+    EXPECT_FALSE(create("@topics.4096.2"));
+}
 
 TEST_F(Regions, AGroupIsFoundedWhereItsGoalWantsIt) {
     EXPECT_EQ(founders("cart"), "eu us asia ");

@@ -26,6 +26,8 @@ constexpr size_t kTransferBytesLeast = size_t{32} * 1024;
 constexpr std::string_view kOtherGroups =
     "ERR nothing was done: one of these buckets belongs to an application with groups of its own, "
     "so the bytes of the file would have to move. Download the file, and upload it again";
+// Between distant nodes, a stream holds one chunk for each such part of a round trip.
+constexpr Duration kTimeOfChunk = milliseconds(4);
 constexpr Duration kPatience = seconds(20);
 constexpr Duration kFirstPause = milliseconds(10), kLongestPause = milliseconds(500);
 constexpr uint64_t kFirstFileStream = uint64_t{3} << 61;  // clients' stream IDs start at 1
@@ -141,7 +143,14 @@ Pending<TopicPtr> Files::reach(const file::EventTarget& target) {
 }
 
 bool Files::has_room(size_t chunks) const {
-    return chunks == 0 || (chunks < kChunksOfStream && held_bytes < kHeldBytesMax);
+    const auto under_way = static_cast<size_t>(longest_trip().time() / kTimeOfChunk);
+    return chunks == 0 || (chunks < std::clamp(under_way, kChunksOfStream, 3 * kChunksOfStream) &&
+                           held_bytes < kHeldBytesMax);
+}
+
+// A chunk waits for its farthest fragment and then for its group, and a name only for a majority.
+const RoundTrip& Files::longest_trip() const {
+    return chunk_trip_.time() > round_trip_.time() ? chunk_trip_ : round_trip_;
 }
 
 // The archive of a PostgreSQL server belongs to the application of the same name.
@@ -212,13 +221,16 @@ void Files::attempt(std::unique_ptr<Sending> sending) {
                              gateway.options.command_timeout,
                              execute::StreamId(kFirstFileStream + ++streams_)};
     const chunk::Code code = sending->transfer.code;
-    auto done = [self = anchor_.weak(), own = std::move(sending), bytes,
+    const bool is_alone = writes_.bytes_under_way <= sending->transfer.bytes;
+    auto done = [self = anchor_.weak(), own = std::move(sending), bytes, is_alone,
                  began = gateway.now()](execute::Outcome outcome) mutable {
         if (!self.get()) return;
         self.get()->gateway_.self.command_budget.release(bytes);
         // The calls on objects wait behind no chunks, so they show the distance to the other nodes.
         if (own->command.facet == kv::Facet::Files && outcome.reply.kind == kv::Reply::Kind::Bulk)
             self.get()->round_trip_.note(self.get()->gateway_.now() - began, true);
+        if (own->transfer.bytes >= chunk::kChunkBytes && outcome.reply.kind == kv::Reply::Kind::Ok)
+            self.get()->chunk_trip_.note(self.get()->gateway_.now() - began, is_alone);
         self.get()->on_outcome(std::move(own), std::move(outcome.reply));
     };
     if (execute::Fragments* const fragments = gateway.about.fragments;
@@ -256,7 +268,7 @@ void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {
     Lane* const lane = sending->lane;
     if (lane) lane->bytes_under_way -= sending->transfer.bytes;
     if (lane == &writes_ && reply.kind == kv::Reply::Kind::Ok)
-        write_window_.passed(sending->transfer.bytes, gateway_.now(), round_trip_);
+        write_window_.passed(sending->transfer.bytes, gateway_.now(), longest_trip());
     if (lane) send_waiting(*lane);
     const bool is_error = reply.kind == kv::Reply::Kind::Error;
     const bool is_refusal =

@@ -152,6 +152,7 @@ private:
         uint16_t served_last = 0;
         size_t bytes_under_way = 0;
     };
+    const RoundTrip& longest_trip() const;
     bool changes_groups(const kv::Command& command) const;
     void read_settings(const std::string& bucket, Pending<BucketSettings>::Done done);
     void attempt(std::unique_ptr<Sending> sending);
@@ -162,7 +163,7 @@ private:
     Context& gateway_;
     Lane reads_, writes_;
     ByteWindow write_window_;
-    RoundTrip round_trip_;
+    RoundTrip round_trip_, chunk_trip_;  // of calls on names, and of writes of whole chunks
     uint64_t streams_ = 0;
     Anchor<Files> anchor_{*this};
 };

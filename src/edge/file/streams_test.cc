@@ -130,6 +130,21 @@ TEST_F(FileStreams, TheWindowOfWritesGrowsWhileTheGroupsKeepUp) {
     EXPECT_EQ(groups.held.size(), 8u);
 }
 
+TEST_F(FileStreams, OneUploadHasMoreChunksUnderWayIfTheyTravelFar) {
+    groups.holds_chunks = true;
+    Upload upload(*files, DataKey());
+    wait(upload.write(Bytes::copy(std::string(256 * kChunkBytes, 'x'))), milliseconds(10));
+    for (int round = 0; round < 12; ++round) {
+        world.run_for(milliseconds(130));
+        host->shard().post([this] {
+            for (execute::Completion& done : std::exchange(groups.held, {}))
+                done({kv::Reply::ok(), {}});
+        });
+    }
+    world.run_for(milliseconds(1));
+    EXPECT_EQ(groups.held.size(), 24u);
+}
+
 TEST_F(FileStreams, ApplicationsTakeTurnsHoweverManyUploadsTheyHave) {
     groups.holds_chunks = true;
     const Bytes chunk = Bytes::copy(pattern(kChunkBytes));

@@ -74,6 +74,23 @@ TEST_F(Objects, ABlobKeepsItsGroupsAndLaterBlobsNeverGetFewer) {
     EXPECT_EQ(refusal(OpenBlob{kv::kBulkGroupsMax + 1}), Refusal::Invalid);
 }
 
+TEST_F(Objects, EachBlobRemembersItsApplicationWhileTheSharedGroupsGrow) {
+    std::map<uint64_t, OpenBlob> blobs;
+    kv::Striping striping;
+    for (const OpenBlob& call :
+         {OpenBlob{8}, {9, "", 4096}, {9}, {12}, {12, "", 64992}, {12, "", 4096}, {12}}) {
+        const Opened opened = ask(call).value();
+        EXPECT_TRUE(blobs.empty() || opened.blob > blobs.rbegin()->first);
+        blobs[opened.blob] = call;
+        striping = opened.striping;
+    }
+    for (const auto& [blob, call] : blobs) {
+        EXPECT_EQ(striping.application_of(blob), call.application);
+        EXPECT_EQ(striping.groups_of(blob).count, call.application ? kv::kOwnGroups : call.groups);
+    }
+    EXPECT_EQ(refusal(OpenBlob{8, "", 16}), Refusal::Invalid);
+}
+
 TEST_F(Objects, ADeletedObjectKeepsItsChunksForReadersAndCopies) {
     put("k", "content");
     const Object read = ask(Stat{{"b", "k"}}).value();

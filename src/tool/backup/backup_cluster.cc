@@ -123,25 +123,42 @@ Result<json::Value> BackupCluster::ask_about_pause(const char* method, const std
     return json::parse(Bytes::copy(answer.body));
 }
 
-Result<std::string> BackupCluster::obstacle_to_copy(const std::string& original,
-                                                    const std::string& copy) {
+Result<LiveGoals> BackupCluster::goals() {
     const HttpAnswer answer = TRY(ask_http("GET", "/v1/placement"));
-    if (answer.code == 404 || answer.code == 401 || answer.code == 403) return "";
+    if (answer.code == 404 || answer.code == 401 || answer.code == 403) return LiveGoals();
     if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
     const json::Value placement = TRY(json::parse(Bytes::copy(answer.body)));
-    std::map<std::string, std::string> confinements;  // as options, by the name of the goal
-    for (const json::Value& goal : placement.array("goals")) {
-        std::string& options = confinements[goal.string("name")];
+    LiveGoals all{.regions = placement.array("regions").size()};
+    for (const json::Value& row : placement.array("goals")) {
+        LiveGoals::Goal& goal = all.by_name[row.string("name")];
+        goal.has_room = row.boolean("has_room");
         for (const std::string key : {"regions", "tags"})
-            if (const auto labels = goal.array(key); !labels.empty())
-                options += " --" + key + " " +
-                           join_text(labels, ",", [](const auto& one) { return one.text.str(); });
+            if (const auto labels = row.array(key); !labels.empty())
+                goal.confinement += " --" + key + " " + join_text(labels, ",", [](const auto& one) {
+                                        return one.text.str();
+                                    });
     }
-    if (confinements.contains(copy) || confinements[original].empty() ||
-        confinements[original] == confinements["*"])
+    return all;
+}
+
+LiveGoals::Goal LiveGoals::of(const std::string& name) const {
+    const auto found = by_name.find(by_name.contains(name) ? name : "*");
+    return found == by_name.end() ? Goal() : found->second;
+}
+
+// The goal of a shared keyspace was not chosen for this copy, so it has to be the same.
+std::string LiveGoals::obstacle_to_copy(const std::string& original,
+                                        const std::string& copy) const {
+    const std::string confinement = of(original).confinement;
+    const bool is_shared = copy.starts_with('@');
+    if (confinement.empty() || confinement == of(copy).confinement ||
+        (!is_shared && by_name.contains(copy)))
         return "";
+    if (is_shared)
+        return original + " is confined, and the copy would lie in " + copy +
+               ". Choose a name within an application that has a goal";
     return original + " is confined, and its copy " + copy +
-           " would not be. First run asterias placement set " + copy + confinements[original] +
+           " would not be. First run asterias placement set " + copy + confinement +
            ", or give it another goal";
 }
 

@@ -54,6 +54,23 @@ struct FrozenView {
     }
 };
 
+// The goals of a cluster, as far as a restore has to respect them. They are empty if the user may
+// not see them.
+struct LiveGoals {
+    struct Goal {
+        std::string confinement{};  // as options, each after a space
+        bool has_room = true;
+    };
+    std::map<std::string, Goal> by_name{};
+    size_t regions = 0;
+
+    // Returns the goal of this name, or else that of all keyspaces.
+    Goal of(const std::string& name) const;
+    // Goals belong to names, so a copy under another name may not be confined like its original.
+    // Returns a sentence that begins with `original` if so, and otherwise an empty text.
+    std::string obstacle_to_copy(const std::string& original, const std::string& copy) const;
+};
+
 class BackupCluster {
 public:
     BackupCluster(Link link, const BackupOptions& options)
@@ -82,9 +99,7 @@ public:
     // Returns null if the node lacks the route /v1/pause.
     Result<json::Value> ask_about_pause(const char* method, const std::string& query);
     // Returns the reply of /v1/placement, or null if the node or the user has none.
-    // Goals belong to names, so a copy under another name may not be confined like its original.
-    // Returns a sentence that begins with `original` if so, and otherwise an empty text.
-    Result<std::string> obstacle_to_copy(const std::string& original, const std::string& copy);
+    Result<LiveGoals> goals();
 
     struct Slice {
         std::string next;  // the next cursor, or empty at the end

@@ -142,6 +142,22 @@ std::optional<bool> is_ready(const port::Address& http) {
     return denies_access(*status) && probe && probe->code == 200;
 }
 
+// A founding node enters its region only when it runs. With stored users, the nodes do not tell.
+void await_regions(const LocalCluster& cluster, size_t nodes) {
+    constexpr int kLooksMax = 250;
+    const auto lacks_region = [](const json::Value& one) { return one.string("name").empty(); };
+    for (size_t node = 0, looks = 0; node < nodes && looks < kLooksMax; ++looks) {
+        const port::Address http = cluster.http(node);
+        const auto answer = http_exchange(
+            {http, "GET", "/v1/placement", {"Host: " + http.describe()}, {}, seconds(2)});
+        const json::Value placement = json::parse_or_null(answer ? answer->body : "");
+        if (std::ranges::any_of(placement.array("regions"), lacks_region))
+            std::this_thread::sleep_for(milliseconds(20));
+        else
+            ++node;
+    }
+}
+
 }  // namespace
 
 int port_trouble(uint16_t port, bool of_udp) {
@@ -290,8 +306,9 @@ Result<void> LocalCluster::start_nodes(Duration timeout) {
             return std::unexpected(failed_start());
         if (auto spawned = spawn(i); !spawned) return spawned;
     }
-    if (wait_ready(timeout)) return {};
-    return std::unexpected(failed_start());
+    if (!wait_ready(timeout)) return std::unexpected(failed_start());
+    if (!regions().names().empty()) await_regions(*this, pids_.size());
+    return {};
 }
 
 Error LocalCluster::failed_start() {

@@ -86,6 +86,7 @@ private:
     Result<std::optional<chunk::Code>> code_for(const std::string& bucket);
     Result<> check_code(const std::string& bucket);
     Result<> find_damaged(const std::string& bucket);
+    Result<> check_history(const std::string& bucket);
     Result<> check_files(const std::string& bucket);
     Result<> check_data(const SavedKeys& keys);
     Result<int> check_sql();
@@ -106,7 +107,9 @@ private:
     BackupCluster& cluster_;
     const std::string name_ = options_.app, as_ = options_.as.empty() ? name_ : options_.as;
     users::Application saved_, live_;  // the latter has no database if the cluster lacks it
-    bool is_new_ = false;
+    bool is_new_ = false, has_own_groups_ = false;
+    // The application waits for groups of its own, so it will be deleted before the real restore.
+    bool rehearses_move_ = false;
     std::string rules_;                   // the saved commands and limits of its user
     Sentences buckets_, hosts_, topics_;  // by their saved names
     std::vector<Claim> claims_;           // all names that go back
@@ -128,6 +131,7 @@ Result<> ApplicationRestore::find_in_cluster() {
                  .is_whole = row.number("databases") > 1};
         for (const json::Value& claim : row.array("names"))
             live_.names.push_back(claim.text.str());
+        has_own_groups_ = !row.string("keyspace").empty();
     }
     return {};
 }
@@ -208,7 +212,8 @@ Result<> ApplicationRestore::load() {
 
 Result<BucketChanges> ApplicationRestore::changes_of(const std::string& bucket) {
     std::map<std::string, std::pair<std::string, std::string>> present;
-    for (api::FileVersions list{.prefix = renamed(bucket), .is_recursive = true};;) {
+    for (api::FileVersions list{.prefix = renamed(bucket), .is_recursive = true};
+         !rehearses_move_;) {
         const resp::Value reply = TRY(cluster_.link().ask(list));
         if (errors::is(reply, errors::NotFound)) break;
         if (reply.is_error()) return refusal(reply);
@@ -293,7 +298,36 @@ Result<> ApplicationRestore::find_damaged(const std::string& bucket) {
     return for_each_file(bucket, read);
 }
 
+// A bucket that is created again gets only the present bytes and headers of its files.
+Result<> ApplicationRestore::check_history(const std::string& bucket) {
+    const Records names = TRY(source_.records_of(kv::Facet::Files));
+    const auto saved = TRY(names.get_as<file::StoredBucket>(
+        kv::key_of(file::Table::Bucket, bucket.substr(0, bucket.size() - 1))));
+    if (!saved) return {};
+    uint64_t versions = 0, with_attributes = 0;
+    const auto count_version = [&versions](std::string_view, const file::Name& name) {
+        versions += !name.is_marker;
+        return Result<>();
+    };
+    const auto count_attributes = [&with_attributes](std::string_view, const file::Name& name) {
+        with_attributes += name.labels != 0 || name.lock != file::Lock();
+        return Result<>();
+    };
+    TRY(names.for_each<file::Name>(kv::key_of(file::Table::Version, saved->id), count_version));
+    TRY(names.for_each<file::Name>(kv::key_of(file::Table::Name, bucket), count_attributes));
+    if (versions > 0 && rehearses_move_)
+        left_out_.push_back(count_text(versions, "older version") + " in " + bucket);
+    else if (versions > 0)
+        notes_.push_back("the restore omits " + count_text(versions, "older version") + " in " +
+                         bucket);
+    if (with_attributes > 0 && rehearses_move_)
+        left_out_.push_back("the tags, ACLs and object locks of " +
+                            count_text(with_attributes, "file"));
+    return {};
+}
+
 Result<> ApplicationRestore::check_files(const std::string& bucket) {
+    if (is_new_ || rehearses_move_) TRY(check_history(bucket));
     TRY(check_code(bucket));
     TRY(find_damaged(bucket));
     const BucketChanges changes = TRY(changes_of(bucket));
@@ -494,9 +528,11 @@ Result<int> ApplicationRestore::run() {
                     "the application " + as_ +
                         " exists. Choose another name, or run asterias app delete " + as_ +
                         " first");
-    if (const std::string why = TRY(cluster_.obstacle_to_copy("app:" + name_, "app:" + as_));
-        !why.empty())
+    const LiveGoals goals = TRY(cluster_.goals());
+    if (const std::string why = goals.obstacle_to_copy("app:" + name_, "app:" + as_); !why.empty())
         return fail(Errc::Conflict, "nothing was changed: " + why);
+    rehearses_move_ =
+        options_.dry_run && !is_new_ && !has_own_groups_ && goals.by_name.contains("app:" + name_);
     if (!is_new_ && !options_.is_confirmed && !options_.dry_run)
         return fail(Errc::Conflict,
                     "this stops the application " + as_ +

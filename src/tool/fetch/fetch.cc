@@ -14,6 +14,7 @@
 #include "facet/queue/names.h"
 #include "facet/topic/settings.h"
 #include "service/restore/items.h"
+#include "tool/backup/backup_cluster.h"
 #include "tool/restore/moment.h"
 
 namespace asterias::app::fetch {
@@ -221,6 +222,26 @@ Result<Thing> thing_of(const RestoreOptions& options) {
     return Thing{"queue", "message", fetch::fetch_queue, name, as};
 }
 
+// A user who cannot reach the HTTP port cannot see the goals either.
+Result<> check_confinement(BackupCluster& cluster, const RestoreOptions& options,
+                           const Thing& thing) {
+    const LiveGoals goals = cluster.goals().value_or(LiveGoals());
+    const auto goal_name_of = [&](const std::string& name) {
+        const bool is_queue = !options.queue.empty(), is_topic = !options.topic.empty();
+        const size_t end = name.find(is_topic ? '.' : '/');
+        const std::string own = catalogue::goal_name_of_application(
+            is_queue ? queue::Name::of(Bytes::copy(name)).host
+                     : name.substr(0, end == name.npos ? 0 : end));
+        return goals.by_name.contains(own) ? own
+               : is_queue                  ? "@queues"
+               : is_topic                  ? "@topics"
+                                           : "@files";
+    };
+    const std::string why =
+        goals.obstacle_to_copy(goal_name_of(thing.name), goal_name_of(thing.as));
+    return why.empty() ? Result<>() : fail(Errc::Conflict, "nothing was changed: " + why);
+}
+
 }  // namespace
 
 std::unexpected<Error> fetch::not_saved(const Job& job, std::string_view kind) {
@@ -233,8 +254,9 @@ std::unexpected<Error> fetch::not_saved(const Job& job, std::string_view kind) {
 Result<int> restore_one_thing(const RestoreOptions& options, const Caller& caller) {
     const Thing thing = TRY(thing_of(options));
     const auto source = TRY(fetch::open_records(options, caller));
-    auto link = TRY_OR_EXIT(Link::open(options.link, caller));
-    auto fetched = thing.fetch({*source, link, thing.name, thing.as, options.dry_run});
+    BackupCluster cluster(TRY_OR_EXIT(Link::open(options.link, caller)), options);
+    if (thing.as != thing.name) TRY(check_confinement(cluster, options, thing));
+    auto fetched = thing.fetch({*source, cluster.link(), thing.name, thing.as, options.dry_run});
     if (!fetched && fetched.error().code == Errc::NotFound)
         return caller.fail(kCheckFailed, fetched.error().context);
     fetch::FetchOutcome outcome = TRY(std::move(fetched));

@@ -35,7 +35,7 @@ public:
         for (const LiveKeyspace& live : all)
             others_[live.settings.name] = live;
         TRY(check_site());
-        if (job_.options.is_renamed()) TRY(check_confinement());
+        TRY(check_goals());
         uint64_t items = 0;
         for (Part& part : parts_) {
             TRY(job_.source.check_present(*part.saved));
@@ -75,10 +75,30 @@ private:
                     "Restore into the primary, or into a new cluster");
     }
 
-    Result<> check_confinement() {
-        const std::string why =
-            TRY(cluster_.obstacle_to_copy(job_.options.keyspace, job_.options.as));
-        if (!why.empty()) add("the goal", "keyspace " + why);
+    Result<> check_goals() {
+        const LiveGoals goals = TRY(cluster_.goals());
+        const RestoreOptions& options = job_.options;
+        if (const std::string why = goals.obstacle_to_copy(options.keyspace, options.as);
+            options.is_renamed() && !why.empty())
+            add("the goal", "keyspace " + why);
+        for (const Part& part : parts_) {
+            // The keyspace of an application stands for its other groups.
+            if (others_.contains(part.name) || kv::is_of_application(kv::facet_of(part.name)))
+                continue;
+            const auto own = catalogue::application_in(part.name);
+            const std::string name = own ? catalogue::goal_name_of_application(own->name)
+                                         : std::string(catalogue::unit_of(part.name));
+            if (own && goals.regions > 1 && !goals.by_name.contains(name))
+                add("the goal of " + name,
+                    fmt::format("the application {} had a goal, and would now lie in any region. "
+                                "First run asterias placement set {} with its --regions or --home",
+                                own->name, name));
+            else if (!goals.of(name).has_room)
+                add("the goal of " + name,
+                    fmt::format("the goal of {} allows too few nodes. Start more nodes, or change "
+                                "the goal; asterias placement list shows it",
+                                name));
+        }
         return {};
     }
 

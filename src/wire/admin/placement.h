@@ -24,7 +24,8 @@ struct Placement {
         uint64_t groups = 0;                        // that have this goal
         std::optional<bool> met{};                  // absent if no group has this goal
         std::optional<std::string> what{}, next{};  // if it is not met
-        JSON_FIELDS(name, home, survive, regions, tags, groups, met, what, next)
+        bool has_room = true;                       // it allows enough nodes for a new keyspace
+        JSON_FIELDS(name, home, survive, regions, tags, groups, met, what, next, has_room)
     };
     std::vector<Region> regions;
     std::vector<RoundTrip> round_trips;

@@ -14,6 +14,13 @@ def fetch(wire, rack, offset=0):
     return wire.call("Fetch", 11, topics=topics, rack=rack).topics[0].partitions[0]
 
 
+def consumer_in_us(node, wait_ms=100):
+    settings = {"bootstrap.servers": _kafka.servers(node), "group.id": "g", "client.rack": "us"}
+    consumer = confluent_kafka.Consumer(settings | {"fetch.wait.max.ms": wait_ms})
+    consumer.assign([confluent_kafka.TopicPartition("t", 0, 0)])
+    return consumer
+
+
 def test_a_consumer_is_sent_to_its_region_and_misses_no_record_there(start_cluster):
     cluster, nodes = in_regions(start_cluster, "eu", "us", "asia", kafka=True)
     home, away, _ = cluster.nodes
@@ -36,14 +43,29 @@ def test_a_consumer_is_sent_to_its_region_and_misses_no_record_there(start_clust
         assert fetch(follower, "us", offset=2).code == OFFSET_OUT_OF_RANGE
 
         # A missed notification would hold a record back for longer than the test waits.
-        settings = {"bootstrap.servers": _kafka.servers(home), "group.id": "g", "client.rack": "us"}
-        consumer = confluent_kafka.Consumer(settings | {"fetch.wait.max.ms": 20_000})
-        consumer.assign([confluent_kafka.TopicPartition("t", 0, 0)])
+        consumer = consumer_in_us(home, wait_ms=20_000)
         before = away.metric(NEAR_READS)
         for number in range(40):
             assert poll(lambda: consumer.poll(0.05), PATIENCE, "a record").value() == b"%d" % number
             assert leader.produce("t", _kafka.batch(b"%d" % (number + 1)))[0] == 0
         assert away.metric(NEAR_READS) - before >= 30
-        away.kill()
-        poll(lambda: fetch(leader, "us").records, PATIENCE, "the leader serves the lost region")
+        consumer.close()
+
+
+def test_a_consumer_leaves_a_follower_that_is_cut_off(start_cluster):
+    settings = {"kafka": True, "has_distances": True, "options": ["--command-timeout", "2s"]}
+    cluster, nodes = in_regions(start_cluster, "eu", "us", "asia", **settings)
+    home, away, _ = cluster.nodes
+    asterias(home, "placement", "set", "--home", "eu", "--survive", "region")
+    _kafka.wait_for_brokers(cluster)
+    with _kafka.Wire(home) as leader:
+        leader.create(name="t")
+        poll(lambda: leader.produce("t", _kafka.batch(b"0"))[0] == 0, PATIENCE, "a record")
+        await_goals(home)
+        poll(lambda: nodes.get(fetch(leader, "us").preferred_replica) is away, PATIENCE, "a rack")
+        consumer = consumer_in_us(home)
+        assert poll(lambda: consumer.poll(0.05), PATIENCE, "a record").value() == b"0"
+        cluster.set_distances(lambda *ends: 10_000 if away in ends else 0)
+        assert leader.produce("t", _kafka.batch(b"1"))[0] == 0
+        assert poll(lambda: consumer.poll(0.05), PATIENCE, "a record").value() == b"1"
         consumer.close()

@@ -36,11 +36,16 @@ Rack::Rack(Exchange& exchange, std::string_view name) : exchange_(exchange) {
         if (wanted == lower_case(zone)) nodes_.insert(node);
 }
 
-// Only the leader redirects, as in Kafka, so two nodes never send a consumer back and forth.
+// Only the leader redirects, as in Kafka, so two nodes never send a consumer back and forth. The
+// brokers are surveyed by the nodes in the rack too, so that those know a refuge.
 port::Task<bool> Rack::redirect(Slots& slots) const {
     KafkaParts& parts = exchange_.parts;
     const NodeId self(parts.gateway.about.node);
-    if (nodes_.empty() || nodes_.contains(self)) co_return false;
+    if (nodes_.empty()) co_return false;
+    if (nodes_.contains(self)) {
+        if (parts.brokers.survey().addresses.empty()) co_await parts.brokers.list();
+        co_return false;
+    }
     const std::vector<Broker> brokers =
         parts.brokers.shown_to(exchange_.line->peer, co_await parts.brokers.list());
     const auto& groups = parts.brokers.survey().groups;
@@ -60,6 +65,14 @@ port::Task<bool> Rack::redirect(Slots& slots) const {
         has_redirected = true;
     }
     co_return has_redirected;
+}
+
+int32_t Rack::refuge() const {
+    const KafkaParts& parts = exchange_.parts;
+    if (!nodes_.contains(NodeId(parts.gateway.about.node))) return -1;
+    const std::vector<Broker> others =
+        parts.brokers.shown_to(exchange_.line->peer, parts.brokers.beyond_reach());
+    return others.empty() ? -1 : others[exchange_.line->id % others.size()].id;
 }
 
 execute::Demand Rack::demand_for(kv::Facet group) const {

@@ -18,6 +18,9 @@ public:
     // Sets Slot::preferred where this node leads, and an in-sync replica is in the rack instead.
     // Returns true if it has set any. `slots` must outlive the task.
     port::Task<bool> redirect(Slots& slots) const;
+    // If this node is in the rack and is cut off from the majority, returns a broker of that
+    // majority, and otherwise -1.
+    int32_t refuge() const;
     // Lets a replica in the rack answer a read of this group, if the leader is not there. The
     // answer has all records of which this node has been notified.
     execute::Demand demand_for(kv::Facet group) const;

@@ -371,6 +371,20 @@ kafka::fetch::Partition fetched(Slot& slot, bool reads_committed) {
     return partition;
 }
 
+// The error makes the Java client leave its follower. librdkafka leaves it only for another broker.
+kafka::fetch::Response send_away(const kafka::fetch::Request& request, int32_t broker) {
+    kafka::fetch::Response response{.session = request.session};
+    for (const kafka::fetch::AskedTopic& asked : request.topics) {
+        kafka::fetch::Topic& topic = response.topics.emplace_back(asked.name, asked.id);
+        for (const kafka::fetch::AskedPartition& partition : asked.partitions)
+            topic.partitions.push_back({.index = partition.index,
+                                        .code = Code::NotLeaderOrFollower,
+                                        .end_offset = -1,
+                                        .preferred_replica = broker});
+    }
+    return response;
+}
+
 }  // namespace
 
 port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch::Request request) {
@@ -385,6 +399,7 @@ port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch:
         .rack = rack};
     if (const Code code = FetchSession::begin_fetch(exchange, request); code != Code::None)
         co_return Response{.code = code};
+    if (const int32_t refuge = rack.refuge(); refuge >= 0) co_return send_away(request, refuge);
     const bool has_names = co_await name_topics(exchange, request.topics);
     const auto fill = [](const kafka::fetch::AskedPartition& asked, Slot& slot) {
         slot.at = asked.offset;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/catalogue/applications.h"
+#include "core/catalogue/nodes.h"
 #include "core/catalogue/regions.h"
 #include "core/catalogue/units.h"
 #include "core/placement/fit.h"
@@ -154,9 +155,9 @@ std::string advice_for_application(const catalogue::Catalogue& known, std::strin
     if (catalogue::find_application(known, name))
         return "Move that data to the application's own names, and run asterias app set " + name +
                " --names none";
-    return "To move it, store the goal, pause the application, make a backup, delete the "
-           "application, and run asterias restore --app " +
-           name + " with the --id of that backup";
+    return "Only asterias restore --app " + name +
+           " can move it, and that keeps only the present version of each file. Follow the steps "
+           "in docs/operate/regions.md, Applications";
 }
 
 admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& options) {
@@ -171,6 +172,8 @@ admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& opt
         const Verdict& verdict = verdicts[name];
         auto& row = all.goals.emplace_back(name, goal.home, std::string(word_of(goal.survives)),
                                            goal.regions, goal.tags, verdict.groups, std::nullopt);
+        row.has_room = nodes_for(*seen.catalogue, goal) >=
+                       std::min(catalogue::kUsualCopies, active_nodes(*seen.catalogue));
         if (verdict.groups > 0) row.met = !verdict.example;
         if (const auto missed = shortfalls.find(name); missed != shortfalls.end()) {
             row.met = false;
