@@ -187,7 +187,7 @@ def test_a_node_applies_its_file_although_the_cluster_is_closed(node, file):
     asterias(node, "topic", "alter", "shop.orders", "--partitions=4")
     restart()
     await_why(node, CHECK_FAILED, "cannot be applied")
-    assert is_ready(node)
+    poll(lambda: is_ready(node), PATIENCE, "readiness")
     edit(file, "partitions = 2", "partitions = 3")
     restart()
     await_why(node, CHECK_FAILED, "cannot be applied")
@@ -196,7 +196,8 @@ def test_a_node_applies_its_file_although_the_cluster_is_closed(node, file):
     edit(file, "partitions = 3", "partitions = 5\n[app.drawn]\n[topic.more]")
     node.process.send_signal(signal.SIGHUP)
     poll(lambda: is_ready(node), PATIENCE, "readiness")
-    assert_contains(node.log(), "can only grow", "create app.drawn")
+    poll(lambda: "create app.drawn" in node.log(), PATIENCE, "the changes in the log")
+    assert_contains(node.log(), "can only grow")
     assert "hush" not in node.log() and "REDIS_URL" not in node.log()
     assert "apply-failing" in findings
 

@@ -75,6 +75,15 @@ def test_the_copies_follow_their_goal_and_never_leave_it(seed):
             assert len(set(regions)) == (wanted if spreads else 1)
 
 
+def test_the_goal_of_an_application_comes_before_that_of_all_servers():
+    info = "asterias_sql_places:1/0/0,2/1/0\r\nasterias_sql_spreads:1\r\n"
+    info += "asterias_sql_places.shop:2/0/0\r\nasterias_sql_spreads.shop:0\r\n"
+    for server, spreads, first in ("blog", True, "up"), ("shop", False, "drained"):
+        nodes = [Node(1), Node(2)]
+        assert placing.read_places(info, nodes, server) == spreads
+        assert [node.state for node in nodes] == [first, "up"]
+
+
 class Registry:
     """The programs of a server whose primary is on node 1, as JOB.LIST shows them."""
 
@@ -96,7 +105,7 @@ class Registry:
 def nodes_added(monkeypatch: Any, registry: Registry, times: list[int], waits: bool) -> list[int]:
     """By a primary without a standby, which places its copies at each of the times."""
     state: Any = SimpleNamespace(
-        home=SimpleNamespace(node=1, names="s/", connect=lambda: registry),
+        home=SimpleNamespace(node=1, name="s", names="s/", connect=lambda: registry),
         settings={"copies": 2, "memory_bytes": 1, "lag_seconds": 5, "replace_seconds": 300},
         **{"leads": lambda: True, "synchronous": dict, "keys": {}, "lags": {}},
         commits_wait=waits,
