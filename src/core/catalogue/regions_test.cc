@@ -63,7 +63,7 @@ TEST_F(Regions, TheGroupsOfAnApplicationHaveItsGoalAndGoWithItsKeyspace) {
         return next.has_value();
     };
     set("@topics", {.home = "eu"});
-    set("app:shop", {.regions = {"us", "asia"}});
+    set("app:shop", {.regions = {"asia", "us"}});
     EXPECT_FALSE(create("@topics.4096.1"));
     EXPECT_TRUE(create("app:shop:4096") && create("@topics.4096.1"));
     EXPECT_FALSE(create("app:blog:4096") || create("app:shop:4112"));
