@@ -87,6 +87,28 @@ struct Running : Cluster {
 
 constexpr GroupId kCart{4};  // behind `default` and `q`
 
+TEST(Keyspaces, AnInterruptedChangeOfTheModeIsReportedUntilItIsRepeated) {
+    Running c(3);
+    ASSERT_TRUE(c.create("cart"));
+    const auto is_reported = [&c] {
+        auto& diagnoser = c.processes[0]->node->cluster().diagnoser();
+        const std::string said = c.answer_to(c.launch(0, as_text(diagnoser.diagnose("")))).value();
+        return said.contains("mode-change-unfinished");
+    };
+    const KeyspaceChange order{.what = What::Set, .name = "cart", .mode = dial::Mode::Async};
+    const auto pending = c.begin(order, 1);
+    ASSERT_TRUE(c.world.run_until(
+        [&c] { return c.catalogue(0).find("cart")->settings.mode == dial::Mode::Async; },
+        seconds(5)));
+    c.crash(1);
+    c.boot(1);
+    ASSERT_TRUE(c.comes_up(1, seconds(20)));
+    c.world.run_for(seconds(5));
+    EXPECT_TRUE(is_reported());
+    EXPECT_TRUE(c.ask(order));
+    EXPECT_FALSE(is_reported());
+}
+
 TEST(Keyspaces, OneIsMadeServesAndIsDroppedAgain) {
     for (const size_t shards : {size_t{1}, size_t{3}}) {
         Running c(4, 1, shards);
