@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 import pytest
-from _cli import asterias, told
+from _cli import CHECK_FAILED, asterias, await_why, told
 from _cluster import Cluster, Node, kill_together
 from _fragments import expect_files, upload
 from _locks import surely
@@ -194,6 +194,10 @@ def test_postgresql_follows(claims: Claims) -> None:
 
             site.until(is_placed, f"a replica in each region, and the primary in {wanted}")
 
+        await_primary("us")
+        set_goal(away, "@sql", "--regions", "us", "--force")
+        await_why(away, CHECK_FAILED, "server shop misses the goal", "allows only 2 of 3")
+        set_goal(away, "@sql", "--home", "us", "--survive", "region")
         await_primary("us")
         site.run("sql", "outbox", "shop", "--queue", "paid")
         with Ledger(url, [away.sql]) as ledger:

@@ -1,6 +1,34 @@
 #include "facet/sql/findings.h"
 
+#include "core/catalogue/applications.h"
+#include "core/catalogue/regions.h"
+#include "core/placement/fit.h"
+#include "core/placement/placement.h"
+
 namespace asterias::sql {
+namespace {
+
+std::string shortfall_of(const Server& server, const catalogue::Catalogue& known,
+                         const placement::Goal& goal) {
+    const uint64_t wanted = server.setting("copies"), allowed = nodes_for(known, goal);
+    if (goal.confines() && allowed < wanted)
+        return "it needs a node for each of its replicas, and the goal allows only " +
+               std::to_string(allowed) + " of " + std::to_string(wanted);
+    // Other findings report a missing primary or standby.
+    const Copy* primary = server.find(Role::Primary);
+    if (!primary || server.missing_copies() > 0) return {};
+    placement::View view;
+    for (const catalogue::Member& member : known.nodes)
+        view.nodes.push_back(
+            {.id = member.node, .zone = member.zone, .region = member.region, .tags = member.tags});
+    placement::Group group{.goal = goal};
+    group.leader = NodeId(primary->node);
+    for (const Copy& copy : server.copies)
+        group.voters.push_back({NodeId(copy.node)});
+    return shortfall(view, group);
+}
+
+}  // namespace
 
 std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
     using admin::FindingCode;
@@ -75,6 +103,21 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
             "has made no base backup for " + to_string(age / 60) + " min",
             "Run asterias sql backup " + name + ".");
     return found;
+}
+
+std::optional<admin::Finding> judge_place(const Server& server, const catalogue::Catalogue& known) {
+    const auto own = known.goals.find(catalogue::goal_name_of_application(server.name));
+    const placement::Goal goal =
+        own != known.goals.end() ? own->second : goal_of(known, catalogue::kSqlGoal);
+    const std::string why = server.is_dropped() ? "" : shortfall_of(server, known, goal);
+    if (why.empty()) return std::nullopt;
+    return admin::Finding(
+        admin::FindingCode::PlacementUnmet,
+        "the PostgreSQL server " + server.name + " misses the goal " + options_of(goal) + ": " +
+            why,
+        "Its replicas move by themselves to nodes that suit the goal, run with --jobs, and have "
+        "enough memory. If asterias sql list shows no progress, start such nodes, or change the "
+        "goal with asterias placement set.");
 }
 
 std::string obstacle_to_removal(const Servers& servers, uint64_t node) {

@@ -4,10 +4,16 @@
 #include "facet/sql/servers.h"
 #include "wire/admin/findings.h"
 
+namespace asterias::catalogue {
+struct Catalogue;
+}
+
 namespace asterias::sql {
 
 // The findings name no node or keyspace.
 std::vector<admin::Finding> judge(const Server& server, int64_t now_ms);
+// Compares the replicas with the goal of the server's application, or else with that of `@sql`.
+std::optional<admin::Finding> judge_place(const Server& server, const catalogue::Catalogue& known);
 // Why the node must not be removed yet, with the way out. Empty if it has no copy.
 std::string obstacle_to_removal(const Servers& servers, uint64_t node);
 

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/catalogue/catalogue.h"
 #include "facet/sql/archive.h"
 #include "facet/sql/findings.h"
 
@@ -61,6 +62,30 @@ TEST_F(SqlServers, ANewGenerationStaysTheOldestServerAndAClosedOneTakesNoClient)
     EXPECT_EQ(chosen(Wish::Write), Nodes{});
     EXPECT_FALSE(shop().keeps(shop().copies[0], Wish::Read));
     EXPECT_TRUE(said().contains("is closed"));
+}
+
+TEST_F(SqlServers, TheReplicasAreComparedWithTheGoalThatTheKeeperFollows) {
+    catalogue::Catalogue known;
+    for (const char* region : {"eu", "eu", "us", "asia"})
+        known.nodes.push_back({.node = NodeId(known.nodes.size() + 1), .region = region});
+    const auto missed = [&](const std::string& name, const placement::Goal& goal) {
+        known.goals[name] = goal;
+        const auto finding = judge_place(shop(), known);
+        return finding ? finding->what : "";
+    };
+    report(1, "primary", {{"lag_2", "0"}, {"lag_3", "0"}});
+    report(2, "standby");
+    report(3, "standby");
+    const auto survives = placement::Survival::Region;
+    EXPECT_EQ(missed("app:blog", {.home = "us"}), "");
+    EXPECT_TRUE(missed("*", {.home = "eu"}).contains("a replica on node 3, outside eu"));
+    EXPECT_TRUE(missed("@sql", {.survives = survives}).contains("if the region eu failed"));
+    EXPECT_TRUE(missed("@sql", {.home = "us"}).contains("its leader is node 1, outside us"));
+    EXPECT_TRUE(missed("@sql", {.regions = {"asia", "eu"}}).contains("node 3, which is not"));
+    EXPECT_EQ(missed("app:shop", {.regions = {"eu", "us"}}), "");
+    report(1, "primary", {{"lag_2", "0"}});
+    EXPECT_EQ(missed("app:shop", {.survives = survives}), "") << "a standby is missing";
+    EXPECT_TRUE(missed("app:shop", {.regions = {"eu"}}).contains("allows only 2 of 3"));
 }
 
 TEST_F(SqlServers, ALaterTimelineDeposesAPrimaryThatStillReports) {

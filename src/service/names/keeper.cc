@@ -464,7 +464,7 @@ admin::Finding Keeper::finding(FindingCode code, std::string what, std::string n
             std::move(next)};
 }
 
-std::vector<admin::Finding> Keeper::findings() const {
+std::vector<admin::Finding> Keeper::findings(const catalogue::Catalogue& known) const {
     std::vector<admin::Finding> found;
     const std::string node = "node " + to_string(parts_.self);
     if (const Duration stale = follower_.stale_for(); stale >= kLongStale)
@@ -493,10 +493,13 @@ std::vector<admin::Finding> Keeper::findings() const {
                     "instances renew leases instead."));
     find_in_directory(found);
     const sql::Servers servers(copy_.own().directory);
-    for (const sql::Server& server : servers.all())
-        for (admin::Finding& one : sql::judge(server, parts_.shard.clock().wall().millis()))
+    for (const sql::Server& server : servers.all()) {
+        auto judged = sql::judge(server, parts_.shard.clock().wall().millis());
+        if (auto misplaced = sql::judge_place(server, known)) judged.push_back(*misplaced);
+        for (admin::Finding& one : judged)
             found.emplace_back(std::move(one).about({sql::service_of_databases(server.name)}))
                 .node = parts_.self;
+    }
     return found;
 }
 

@@ -3,6 +3,7 @@
 // Threading: shard 0, except for view().
 #pragma once
 
+#include "core/catalogue/catalogue.h"
 #include "port/disk.h"
 #include "service/execute/execute.h"
 #include "service/feed/channel.h"
@@ -128,7 +129,7 @@ public:
     View& view(ShardId shard) { return views_[shard.value]; }
     void follow(GroupId group, uint64_t recoveries) { follower_.follow(group, recoveries); }
     void allow(Networks check_networks, Owners address_owners);
-    std::vector<admin::Finding> findings() const;
+    std::vector<admin::Finding> findings(const catalogue::Catalogue& known) const;
     // The keeper's tasks end within a second of this call.
     void set_paused(bool is_paused);
     void close();

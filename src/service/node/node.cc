@@ -269,7 +269,7 @@ void Node::open_names() {
                           options_.checks_running_max},
         shards_);
     set_networks(options_);
-    cluster_->diagnoser().add_source([this] { return names_->findings(); });
+    cluster_->diagnoser().add_source([this] { return names_->findings(*access_.catalogue()); });
     cluster_->roster().obstacle_to_removal = [this](NodeId node) {
         return names(ShardId(0)).read([node](const names::Copy& copy) {
             return sql::obstacle_to_removal(sql::Servers(copy.directory), node.value);
