@@ -84,7 +84,9 @@ void declare(CLI::App& app, const Option& option) {
         added->transform(CLI::Validator(*check, ""));
 }
 
-void declare(CLI::App& app, const Command& command) {
+// The options of all commands would take most of a short command's time. So a command whose name is
+// not among the words gets only its name and its help.
+void declare(CLI::App& app, const Command& command, const Words& words) {
     if (!command.footer.empty()) app.footer(command.footer);
     app.require_subcommand(!command.run && !command.commands.empty(), 1);
     for (const Option& option : command.options)
@@ -98,8 +100,10 @@ void declare(CLI::App& app, const Command& command) {
         for (const std::string& other : option.excluded)
             app.get_option(option.names[0])->excludes(app.get_option(other));
     }
-    for (const Command& below : command.commands)
-        declare(*app.add_subcommand(below.name, below.help), below);
+    for (const Command& below : command.commands) {
+        CLI::App* added = app.add_subcommand(below.name, below.help);
+        if (std::ranges::count(words, below.name) > 0) declare(*added, below, words);
+    }
 }
 
 // CLI11 orders the options behind these labels by their addresses, which differ from run to run.
@@ -287,7 +291,7 @@ Parsed parse(Command& program, const Words& words) {
     using enum Parsed::Outcome;
     CLI::App app(program.help, program.name);
     app.formatter(std::make_shared<SortedHelp>());
-    declare(app, program);
+    declare(app, program, words);
     Parsed parsed{.command = &program};
     try {
         app.parse(Words(words.rbegin(), words.rend()));
