@@ -460,13 +460,14 @@ private:
         "asterias_tls_certificate_expires_seconds",
         "Expiry of the certificate of the Redis port, in seconds since 1970, or 0 without TLS.");
     Log log_;
+    // Only with cut-links-file. It owns the shards that the members below use, so it comes first.
+    std::optional<faults::FaultFile> faults_;
     runtime::AesGcm cipher_;
     Guard guard_{options_, [this] { return parameters_.live().acllog_max_len; }, cipher_, registry_,
                  log_};
     Parameters parameters_;
     NodeKeyring keyring_;
     StoreKeys stores_{runtime_.shard(ShardId(0)), options_.data};
-    std::optional<faults::FaultFile> faults_;  // only with cut-links-file
     std::unique_ptr<node::Node> node_;
     std::unique_ptr<Gateways> gateways_;
     std::optional<UserKeeper> keeper_;
