@@ -133,12 +133,12 @@ void Replies::send(kv::Command&& command, Show show, size_t held,
     slot.show = show;
     slot.pending = std::move(pending);
     if (client_.tracker) client_.tracker->note_reads(command);
-    const size_t before = gateway_.command_budget.bytes();
+    held += slot.noted.note_bytes;
+    // This comes first, because an answer that is given at once removes the slot.
+    sent_bytes_ += slot.sent_bytes = static_cast<uint32_t>(execute::bytes_of(command) + held);
     // WATCH and a cache hear of later changes only, so a stale value would go unnoticed.
-    client_.execute(static_cast<uint32_t>(next_ - 1), std::move(command),
-                    held + slot.noted.note_bytes, !client_.tracker && !client_.watches());
-    sent_bytes_ += slot.sent_bytes =
-        static_cast<uint32_t>(gateway_.command_budget.bytes() - before);
+    client_.execute(static_cast<uint32_t>(next_ - 1), std::move(command), held,
+                    !client_.tracker && !client_.watches());
 }
 
 void Replies::begin(std::unique_ptr<edge::Steps> steps, Show show) {
