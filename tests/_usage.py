@@ -4,6 +4,7 @@ import glob
 import os
 import pathlib
 import re
+import subprocess
 
 MIB = 2**20
 
@@ -33,3 +34,9 @@ def allocated_bytes(directory: str | pathlib.Path) -> int:
 def peak_memory_bytes(pid: int) -> int:
     status = pathlib.Path(f"/proc/{pid}/status").read_text()
     return int(status.split("VmHWM:")[1].split()[0]) * 1024
+
+
+def is_sanitized(pid: int) -> bool:
+    """Under a sanitizer, the memory of a process says nothing about the program."""
+    search = ["grep", "-qaE", "__(asan|tsan)_init", f"/proc/{pid}/exe"]
+    return subprocess.run(search, check=False).returncode == 0

@@ -43,15 +43,17 @@ def no_reports(directory: pathlib.Path) -> Iterator[str]:
 def test_address_sanitizer(soak_directory: pathlib.Path) -> None:
     """All tests, with real clients, pass under AddressSanitizer and UBSan without a report."""
     # The checks of the source text run no program.
-    without = r"^(?!(rooms|tidy|format|headers|links|[a-z]+_lint)$|tests/tools/)"
-    with no_reports(soak_directory) as log_path:
-        output = output_of(
-            *(sys.executable, "tools/run_tests.py", "--build", "build/asan", without),
-            copy=soak_directory / "output",
-            ASAN_OPTIONS=f"detect_leaks=1:{log_path}",
-            UBSAN_OPTIONS="print_stacktrace=1",
-        )
-    print(f"figure: {last_line(output)}, no report")
+    of_ctest = r"^(?!(rooms|tidy|format|headers|links|early_program|[a-z]+_lint)$|tests/)"
+    # Beside the Python tests, the simulator would get too little time to end a seed.
+    for name, selection in ("ctest", of_ctest), ("pytest", r"^tests/(?!tools/)"):
+        with no_reports(soak_directory) as log_path:
+            output = output_of(
+                *(sys.executable, "tools/run_tests.py", "--build", "build/asan", selection),
+                copy=soak_directory / name,
+                ASAN_OPTIONS=f"detect_leaks=1:{log_path}",
+                UBSAN_OPTIONS="print_stacktrace=1",
+            )
+        print(f"figure: {name}: {last_line(output)}, no report")
 
 
 def load_under_tsan(directory: pathlib.Path, options: str) -> int:

@@ -12,7 +12,7 @@ from _packs import upload
 from _resp import encode
 from _sandbox import put_on_volumes
 from _tap import PATIENCE, poll
-from _usage import MIB, peak_memory_bytes
+from _usage import MIB, is_sanitized, peak_memory_bytes
 
 pytestmark = pytest.mark.long
 VALUE = os.urandom(MIB)
@@ -99,7 +99,8 @@ def test_a_start_does_not_load_the_log_that_is_kept_for_a_peer(cluster):
     for shards in ("1", "2"):
         restarted.options = ["--shards", shards, *restarted.options[2:]]
         cluster.restart(restarted)
-        assert peak_memory_bytes(restarted.process.pid) < 200 * MIB
+        pid = restarted.process.pid
+        assert peak_memory_bytes(pid) < 200 * MIB or is_sanitized(pid)
     cluster.restart(*cluster.running())
     assert catch_up(cluster, absent) == 0
 

@@ -3,11 +3,11 @@ over TLS; that the node answers beside them; who is closed, and what is too many
 import ssl
 
 import pytest
-from _cluster import run
 from _idle import PING, Idle, allow_descriptors, pss, refusal
 from _resp import Error, Resp, encode
 from _tap import SHORT_PATIENCE, poll
 from _tls import TlsResp, certificate
+from _usage import is_sanitized
 from _users import configure_users
 
 pytestmark = pytest.mark.cluster(nodes=1)
@@ -27,12 +27,6 @@ def descriptors():
     assert allow_descriptors() >= 4_096, "these tests need 4,096 descriptors (ulimit -Hn)"
 
 
-def sanitized(node):
-    """Under a sanitizer memory says nothing about the program."""
-    program = f"/proc/{node.process.pid}/exe"
-    return run("-qaE", "__(asan|tsan)_init", program, program="grep").returncode == 0
-
-
 def clients_of(call):
     """maxclients and connected_clients, as INFO tells them."""
     lines = call("INFO", "clients").decode().splitlines()
@@ -47,7 +41,7 @@ def held(node, links, count, bytes_max):
     assert (len(links.held), links.refused, links.lost()) == (count, [], 0), "held, refused, lost"
     each = (pss(node.process.pid) - before) // count
     print(f"  {count} idle connections: {each} bytes each", flush=True)
-    assert each < bytes_max or sanitized(node), f"{each} bytes each, {bytes_max} are allowed"
+    assert each < bytes_max or is_sanitized(node.process.pid), f"{each} bytes, not {bytes_max}"
 
 
 def answers(client):
