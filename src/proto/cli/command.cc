@@ -84,7 +84,7 @@ void declare(CLI::App& app, const Option& option) {
         added->transform(CLI::Validator(*check, ""));
 }
 
-// The options of all commands would take most of a short command's time. So a command whose name is
+// The options of all commands would take much of a short command's time. So a command whose name is
 // not among the words gets only its name and its help.
 void declare(CLI::App& app, const Command& command, const Words& words) {
     if (!command.footer.empty()) app.footer(command.footer);
