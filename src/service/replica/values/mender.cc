@@ -1,6 +1,7 @@
 #include "service/replica/values/mender.h"
 
 #include <algorithm>
+#include <span>
 
 #include "port/co_try.h"
 #include "service/replica/apply/state.h"
@@ -10,7 +11,9 @@ namespace {
 
 // A reader turns to the next replica well before the deadline of its command.
 constexpr Duration kReaderPatience = seconds(1), kMenderPatience = seconds(10);
-constexpr Duration kOtherReaderLook = milliseconds(5);
+constexpr Duration kClaimLook = milliseconds(5);
+// A reader does not wait for a long list, whose later values are not due for a while.
+constexpr size_t kClaimedKeysMax = 16;
 constexpr size_t kLostKeysMax = 1024;
 // The engine's list of damaged values holds at least so many that a search could not mend.
 constexpr size_t kLeftBySearchMax = 256;
@@ -80,17 +83,32 @@ port::Task<bool> ValueMender::mend_next(Error error, Detours& detours) {
 port::Task<> ValueMender::mend_one(port::NamedRow name, port::OneShot<Mending::Kind>* done) {
     using enum Mending::Kind;
     group_.wake();
-    const Instant until = group_.now() + kReaderPatience;
-    while (!wanted_.insert(name.key).second && group_.now() < until)
-        co_await port::sleep(group_.parts.shard, kOtherReaderLook);
     const port::NamedRows names{name};
     const auto outcome = co_await mend_all(names, kReaderPatience);
-    wanted_.erase(name.key);
     done->set(outcome.fetched > 0 ? Mended : outcome.lost.empty() ? Unknown : Lost);
 }
 
-// A value that can be read again, or that was deleted, counts as fetched.
+// Readers and the background wait for each other, so that a value is not fetched twice.
 port::Task<ValueExchange::Outcome> ValueMender::mend_all(port::NamedRows names, Duration patience) {
+    const auto first = std::span(names).first(std::min(names.size(), kClaimedKeysMax));
+    const auto is_claimed = [this](const port::NamedRow& name) {
+        const auto claim = claims_.find(name.key);
+        return claim != claims_.end() && group_.now() < claim->second;
+    };
+    const Instant until = group_.now() + kReaderPatience;
+    while (std::ranges::any_of(first, is_claimed) && group_.now() < until)
+        co_await port::sleep(group_.parts.shard, kClaimLook);
+    for (const port::NamedRow& name : first)
+        claims_[name.key] = group_.now() + kReaderPatience;
+    ValueExchange::Outcome outcome = co_await mend_claimed(names, patience);
+    for (const port::NamedRow& name : first)
+        claims_.erase(name.key);
+    co_return outcome;
+}
+
+// A value that can be read again, or that was deleted, counts as fetched.
+port::Task<ValueExchange::Outcome> ValueMender::mend_claimed(port::NamedRows names,
+                                                             Duration patience) {
     // The leader's cache may have the last good copy. The store checks it against the name.
     std::vector<port::KeyValue> cached;
     for (const port::NamedRow& name : names)
@@ -124,7 +142,7 @@ port::Task<ValueExchange::Outcome> ValueMender::mend_all(port::NamedRows names, 
 }
 
 void ValueMender::tick() {
-    if (!store_ || is_running_ || group_.now() < next_run_ || !wanted_.empty()) return;
+    if (!store_ || is_running_ || group_.now() < next_run_ || !claims_.empty()) return;
     if (!lacks_values()) {
         lost_.clear();
         return backoff_.reset();

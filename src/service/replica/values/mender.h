@@ -3,6 +3,7 @@
 // serving meanwhile. Threading: one shard.
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "base/backoff.h"
@@ -56,6 +57,7 @@ private:
     port::NamedRows damaged(size_t count_max) const;
     port::Task<> mend_one(port::NamedRow name, port::OneShot<Mending::Kind>* done);
     port::Task<ValueExchange::Outcome> mend_all(port::NamedRows names, Duration patience);
+    port::Task<ValueExchange::Outcome> mend_claimed(port::NamedRows names, Duration patience);
     port::Task<Result<void>> mend_listed();
     port::Task<> run();
 
@@ -71,7 +73,7 @@ private:
     Backoff backoff_{milliseconds(250), seconds(10)};
     ReplicaId giver_;  // is asked first
     std::set<Bytes> lost_;
-    std::set<Bytes> wanted_;  // the keys that are being fetched for readers
+    std::map<Bytes, Instant> claims_;  // keys that are being fetched, and until when others wait
 };
 
 // Turns the error about a single value into damage of the whole replica.
