@@ -72,7 +72,7 @@ class Disk {
 public:
     virtual ~Disk() = default;
     virtual Task<Result<std::unique_ptr<File>>> open(std::string path, OpenMode mode) = 0;
-    // With those above it; no error if it is there. Not durable before its parent is synced.
+    // With those above it; no error if it is there. New directories are durable when it completes.
     virtual Task<Result<void>> create_directories(std::string path) = 0;
     virtual Task<Result<void>> remove(std::string path) = 0;
     // Atomic; replaces `to`. Durable after sync_directory() of its directory.

@@ -404,8 +404,17 @@ port::Task<Result<std::unique_ptr<port::File>>> EpollDisk::open(std::string path
 
 Result<void> make_directories(const std::string& path) {
     std::error_code error, none;
+    std::vector<std::string> parents;  // of the directories that are missing
+    for (auto at = std::filesystem::absolute(path, none);
+         at != at.parent_path() && !std::filesystem::exists(at, none); at = at.parent_path())
+        parents.push_back(at.parent_path());
     std::filesystem::create_directories(path, error);
-    if (!error) return {};
+    if (!error) {
+        // A parent may allow new entries, and still be unreadable.
+        for (const std::string& parent : parents)
+            if (::access(parent.c_str(), R_OK) == 0) TRY(fsync_directory(parent));
+        return {};
+    }
     // The system would say that the link exists.
     for (std::filesystem::path at = path; at != at.parent_path(); at = at.parent_path())
         if (std::filesystem::is_symlink(at, none) && !std::filesystem::exists(at, none))

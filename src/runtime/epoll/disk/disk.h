@@ -34,7 +34,7 @@ private:
     Duration average_{};
 };
 
-// With what is missing on the way. Blocks.
+// With what is missing on the way. New directories are durable when it returns. Blocks.
 Result<void> make_directories(const std::string& path);
 // These block too.
 Result<void> fsync_directory(const std::string& path);
