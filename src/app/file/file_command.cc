@@ -406,6 +406,11 @@ Result<> set_public(FileClient& client, const FileOptions& options) {
     const json::Object own = public_statement(bucket, path.substr(bucket.size() + 1));
     const json::Value earlier = json::parse_or_null(TRY(read_policy(client, bucket)));
     const json::Value& listed = earlier["Statement"];
+    if (earlier["Version"].text.view() != kPolicyVersion &&
+        json::document_of(listed).contains("${"))
+        return fail(Errc::Conflict,
+                    "the bucket's policy has \"${\", whose meaning would change with the version "
+                    "2012-10-17 that this command writes; edit the policy with an S3 client");
     json::Array statements;
     bool was_public = false;
     for (const json::Value& one : listed.kind == json::Value::Kind::Object
@@ -419,7 +424,10 @@ Result<> set_public(FileClient& client, const FileOptions& options) {
         return fail(Errc::NotFound, "asterias file public has not opened " + shown(path) +
                                         "; asterias file policy shows the bucket's policy");
     if (!options.off) statements.add(own);
-    const auto policy = json::Object().add("Version", kPolicyVersion).add("Statement", statements);
+    auto policy = json::Object().add("Version", kPolicyVersion);
+    if (earlier["Id"].kind == json::Value::Kind::String)
+        policy.add("Id", earlier["Id"].text.view());
+    policy.add("Statement", statements);
     TRY(client.ask(
         api::FilePolicy{.bucket = bucket, .set = statements.empty() ? "" : policy.text()}));
     report_change(options, bytes_field("prefix", path).add("public", !options.off),

@@ -100,14 +100,19 @@ bool Tree::may(Use use, const HdfsPath& place, Extent extent) const {
     });
 }
 
-Answered<> Tree::require(Use use, const HdfsPath& place, Extent extent) const {
-    if (may(use, place, extent)) return {};
-    const std::string names = place.name() + (extent == Extent::Folder ? "/*" : "");
+void Tree::record_refusal(const std::string& names) const {
     const std::string user(access_.user.shown_name());
     edge::Logins(gateway_.shard, gateway_.options.guard, "webhdfs")
         .record_refusal(peer_, {"key", "toplevel", names.substr(0, 256), user, ""});
+}
+
+Answered<> Tree::require(Use use, const HdfsPath& place, Extent extent) const {
+    if (may(use, place, extent)) return {};
+    const std::string names = place.name() + (extent == Extent::Folder ? "/*" : "");
+    record_refusal(names);
     if (std::string why = denial(use, place, extent); !why.empty())
         return problem(HdfsError::Denied, std::move(why));
+    const std::string user(access_.user.shown_name());
     const std::string command(resp::command_spec(right_for(use).command).name);
     return problem(HdfsError::Denied,
                    "the user " + user + " lacks the right +" + command + " for " + names);
@@ -392,8 +397,10 @@ port::Task<Answered<>> Tree::rename(const HdfsPath& from, const HdfsPath& to, bo
         {policy::Action::PutObjectTagging, to.bucket, move.to.key, move.is_prefix}};
     for (const policy::Question& question : tagging)
         if (from.bucket != to.bucket &&
-            access_.is_denied(settings_[std::string(question.bucket)], question))
+            access_.is_denied(settings_[std::string(question.bucket)], question)) {
+            record_refusal((question.bucket == from.bucket ? from : to).name());
             co_return problem(HdfsError::Denied, edge::denial_of(question));
+        }
     if (move.is_prefix && replaces) move.replaces = CO_TRY(co_await is_folder(to));
     if (move.is_prefix && move.replaces) {
         CO_TRY(co_await expect_empty(to));

@@ -81,6 +81,7 @@ private:
     bool may(Use use, const HdfsPath& place, Extent extent) const;
     // Returns the sentence of a Deny that applies, or an empty text.
     std::string denial(Use use, const HdfsPath& place, Extent extent) const;
+    void record_refusal(const std::string& names) const;
     std::string marker_above(const HdfsPath& place) const;
     port::Task<Answered<bool>> is_folder(const HdfsPath& place);
     port::Task<Answered<>> expect_empty(const HdfsPath& place);

@@ -180,6 +180,8 @@ def test_a_copy_carries_no_tags_past_a_deny(node: Node, s3: Any, bucket: str) ->
         assert code_of(s3.copy_object, **copy) == DENIED
         s3.copy_object(**copy, TaggingDirective="REPLACE")
         assert send(node, "PUT", rename, None, login)[0] == 403
+        with logged_in(node, "root") as redis:
+            assert name.encode() + b"/" in redis.call("ACL", "LOG", 1)[0][7]
         with logged_in(node, "root") as redis, pytest.raises(Exception, match="NOPERM the policy"):
             redis.call("FILE.COPY", f"{bucket}/k", f"{other}/k")
         s3.delete_bucket_policy(Bucket=name)
@@ -241,11 +243,15 @@ def test_the_command_line_opens_a_prefix_and_keeps_the_rest_of_the_policy(
     for key in ("a*/k", "ab/k"):
         s3.put_object(Bucket=bucket, Key=key)
     kept = statement("Deny", "s3:DeleteBucket", bucket)
-    assert set_policy(s3, bucket, kept) is None
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Id": "mine", "Statement": kept}))
     file("public", f"{bucket}/a*/")
     assert [status(node, "GET", f"/{bucket}/{key}") for key in ("a*/k", "ab/k")] == [200, 403]
     file("public", f"{bucket}/a*/", "--off")
-    assert file("policy", bucket)["policy"]["Statement"] == [kept]
+    assert file("policy", bucket)["policy"].items() >= {"Id": "mine", "Statement": [kept]}.items()
+    literal = statement("Deny", "s3:GetObject", bucket + "/${aws:username}")
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": literal}))
+    with pytest.raises(AssertionError, match="whose meaning would change"):
+        file("public", bucket)
     assert file("policy", bucket, "--delete")["policy"] is None
 
 
