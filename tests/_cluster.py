@@ -290,18 +290,19 @@ class Cluster:
             node.gives_errors = gives_errors
             node.open_doors(*(door for door, is_open in doors.items() if is_open))
 
-    def set_distances(self, round_trip_ms: Callable[[Node, Node], int]) -> None:
-        """Delays the link between each pair of nodes, as `asterias dev --regions` does. The first
-        call comes before the nodes start. A later call returns when the running nodes obey it."""
+    def set_distances(self, round_trip_ms: Callable[[Node, Node], int | None]) -> None:
+        """Delays the link between each pair of nodes, as `asterias dev --regions` does, or cuts it
+        for None. The first call comes before the nodes start. A later call returns when the running
+        nodes obey it."""
         for node in self.nodes:
             file = pathlib.Path(f"{node.data}.faults")
             if str(file) not in node.options:
                 assert not node.alive(), f"{node} has started without distances"
                 node.options = [*node.options, "--cut-links-file", str(file)]
+            links = [(one.peer, round_trip_ms(node, one)) for one in self.nodes if one is not node]
             text = "".join(
-                "delay {}:{} {}ms\n".format(*other.peer, round_trip_ms(node, other))
-                for other in self.nodes
-                if other is not node
+                f"{host}:{port}\n" if ms is None else f"delay {host}:{port} {ms}ms\n"
+                for (host, port), ms in links
             )
             pathlib.Path(f"{file}.tmp").write_text(text)
             os.replace(f"{file}.tmp", file)

@@ -40,6 +40,10 @@ void Exchange::allow(int32_t timeout_ms) {
     if (timeout_ms > 0) timeout = std::min<Duration>(milliseconds(timeout_ms), kRequestTimeMax);
 }
 
+bool Exchange::may_search() const {
+    return now() - seconds(1) > line->search_failed_at || parts.brokers.beyond_reach().empty();
+}
+
 void Exchange::count_elements() {
     constexpr size_t kElementBytes = 64;
     parts.request_bytes += decoded_bytes_ = in.elements() * kElementBytes;

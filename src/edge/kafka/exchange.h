@@ -116,8 +116,9 @@ struct Line {
     std::string mechanism{};
     std::unique_ptr<kafka::ScramDialogue> scram{};  // between the two steps of that mechanism
     edge::Guard::GiveUp give_up_login{};
-    std::shared_ptr<Allowance> allowance{};  // null if the cluster has no quotas
-    Instant muted_until{};                   // by a quota; no request begins before this time
+    std::shared_ptr<Allowance> allowance{};     // null if the cluster has no quotas
+    Instant muted_until{};                      // by a quota; no request begins before this time
+    Instant search_failed_at = Instant::min();  // for topics or for the coordinator
     std::shared_ptr<FetchSession> fetch_session{};
     std::shared_ptr<Resting> resting{};  // if its last fetch has found nothing
     // Requests count from 1. The last is the latest Produce that a client may repeat, or 0.
@@ -148,6 +149,10 @@ public:
     Instant now() const;
     // Takes the request's own timeout. Without a positive one, `command-timeout` applies.
     void allow(int32_t timeout_ms);
+    // librdkafka repeats Metadata and FindCoordinator without awaiting the answers. If each of them
+    // waited for a timeout, its other requests would never be served. So a node that is cut off
+    // does not search again just after a search of the same connection has failed.
+    bool may_search() const;
 
     // The result must not be kept across a wait, in which the user's rights may change.
     rights::Subject subject() const { return line->user->subject(line->peer.address_for_rights()); }

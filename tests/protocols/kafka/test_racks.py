@@ -2,11 +2,15 @@
 import _kafka
 import confluent_kafka
 from _cli import asterias
+from _cluster import kill_together
 from _regions import await_goals, in_regions
 from _tap import PATIENCE, poll
+from kafka.protocol.commit import GroupCoordinatorRequest
+from kafka.protocol.metadata import MetadataRequest
 
 NEAR_READS = "asterias_router_bounded_reads_total"
-OFFSET_OUT_OF_RANGE = 1
+REQUESTS = "asterias_kafka_requests_total"
+OFFSET_OUT_OF_RANGE, LEADER_NOT_AVAILABLE, COORDINATOR_NOT_AVAILABLE = 1, 5, 15
 
 
 def fetch(wire, rack, offset=0):
@@ -65,7 +69,25 @@ def test_a_consumer_leaves_a_follower_that_is_cut_off(start_cluster):
         poll(lambda: nodes.get(fetch(leader, "us").preferred_replica) is away, PATIENCE, "a rack")
         consumer = consumer_in_us(home)
         assert poll(lambda: consumer.poll(0.05), PATIENCE, "a record").value() == b"0"
-        cluster.set_distances(lambda *ends: 10_000 if away in ends else 0)
+        cluster.set_distances(lambda *ends: None if away in ends else 0)
         assert leader.produce("t", _kafka.batch(b"1"))[0] == 0
         assert poll(lambda: consumer.poll(0.05), PATIENCE, "a record").value() == b"1"
         consumer.close()
+
+
+def test_queued_searches_at_a_node_that_is_cut_off_share_one_timeout(start_cluster):
+    """librdkafka sends four of them a second. One timeout for each would exceed the patience."""
+    cluster = start_cluster(kafka=True, options=["--command-timeout", "1s"])
+    alone, *others = cluster.nodes
+    _kafka.wait_for_brokers(cluster)
+    with _kafka.Wire(alone) as wire:
+        wire.create(name="t")
+        kill_together(others)
+        poll(lambda: wire.describe("other").topics[0][0] == LEADER_NOT_AVAILABLE, PATIENCE, "doubt")
+        searches = [MetadataRequest[5](["t"], False), GroupCoordinatorRequest[0]("g")] * PATIENCE
+        wanted = alone.metric(REQUESTS) + len(searches)
+        wire.send(*searches)
+        poll(lambda: alone.metric(REQUESTS) >= wanted, PATIENCE, "the last search")
+        described, coordinator = [wire.receive(one) for one in searches][-2:]
+    assert len(described.brokers) == len(others)
+    assert coordinator.error_code == COORDINATOR_NOT_AVAILABLE

@@ -42,7 +42,9 @@ port::Task<> create_on_first_use(Exchange& exchange, Described& one) {
 // The exchange must outlive the task.
 port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vector<Described> named,
                                                   bool may_create) {
-    const bool has_names = co_await name_topics(exchange, named);
+    const bool searches = exchange.may_search();
+    const bool has_names =
+        searches ? co_await name_topics(exchange, named) : name_known_topics(exchange, named);
     std::vector<Described> all;
     std::vector<std::string> asked;
     std::set<std::pair<std::string, kafka::Uuid>> seen;
@@ -58,8 +60,12 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
         else
             one.code = Code::TopicAuthorizationFailed;
     }
-    const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
-        exchange.parts, [&](auto& topics, auto done) { topics.look_up(asked, std::move(done)); });
+    Result<std::vector<edge::TopicPtr>> found = fail(Errc::Unavailable, "the node is cut off");
+    if (searches) {
+        found = co_await ask_topics<std::vector<edge::TopicPtr>>(
+            exchange.parts, [&](auto& list, auto done) { list.look_up(asked, std::move(done)); });
+        if (!found || !has_names) exchange.line->search_failed_at = exchange.now();
+    }
     size_t next = 0, created = 0;
     for (Described& one : all) {
         if (one.code != Code::None) continue;

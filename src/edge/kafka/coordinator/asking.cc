@@ -154,7 +154,11 @@ bool may_use_transactions(Exchange& exchange, std::string_view transactional_id)
 
 // The Locate call creates @consumers if necessary, and makes the router find its leader.
 port::Task<Coded<Broker>> find_coordinator(Exchange& exchange) {
-    CO_TRY(co_await consult(exchange, consumer::Locate()));
+    if (!exchange.may_search()) co_return std::unexpected(Code::CoordinatorNotAvailable);
+    if (const auto located = co_await consult(exchange, consumer::Locate()); !located) {
+        exchange.line->search_failed_at = exchange.now();
+        co_return std::unexpected(located.error());
+    }
     std::vector<Broker> all = co_await exchange.parts.brokers.list();
     all = exchange.parts.brokers.shown_to(exchange.line->peer, std::move(all));
     co_return Brokers::serving(
