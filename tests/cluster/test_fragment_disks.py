@@ -110,6 +110,22 @@ def test_a_directory_counts_once_under_any_name_and_a_foreign_one_is_named(start
     poll(lambda: not findings(node), PATIENCE, "no finding")
 
 
+def test_a_directory_with_two_names_serves_under_one_after_each_restart(start_cluster):
+    """Packs and fragments each lock the directory, under whichever name is quicker."""
+    node, files = with_file(start_cluster, Cluster(nodes=1), "a")
+    disk(node, "link").symlink_to(disk(node, "a"))
+    set_disks(node, ["a", "link"])
+
+    def states():
+        return sorted(one["state"] for one in told(node, "storage", "status")["disks"])
+
+    for _ in range(4):
+        poll(lambda: states() == ["failed", "serving"], PATIENCE, "one", ignoring=AssertionError)
+        expect_files(node, files)
+        node.kill()
+        node.start()
+
+
 @pytest.mark.parametrize("separator", [" ", ";", ":"])
 def test_another_separator_of_disks_is_named(separator):
     result = run("config", "--disks", f"/mnt/a{separator}/mnt/b", code=USAGE)

@@ -405,8 +405,19 @@ std::vector<DiskReport> Disks::reports() const {
         all.push_back({access_.self().value, disk->path, state, disk->space.total,
                        disk->space.available, disk->error, disk->foreign});
     }
-    for (const port::ValueDisk& packs : access_.events().pack_disks()) {
-        if (!packs.error && !packs.is_draining) continue;
+    const std::vector<port::ValueDisk> pack_disks = access_.events().pack_disks();
+    // Packs and fragments may each have locked a directory by another one of its names.
+    const auto has_working_alias = [&](const std::string& path) {
+        const auto own = std::ranges::find(all_, path, &Disk::path);
+        if (own == all_.end() || !(*own)->lock) return false;
+        return std::ranges::any_of(pack_disks, [&](const port::ValueDisk& packs) {
+            const auto other = std::ranges::find(all_, packs.path, &Disk::path);
+            return !packs.error && other != all_.end() && !(*other)->lock &&
+                   (*other)->mark == (*own)->mark;
+        });
+    };
+    for (const port::ValueDisk& packs : pack_disks) {
+        if (packs.error ? has_working_alias(packs.path) : !packs.is_draining) continue;
         auto known = std::ranges::find(all, packs.path, &DiskReport::path);
         if (known == all.end()) known = all.emplace(known);
         if (!known->error)
