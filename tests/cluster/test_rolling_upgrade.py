@@ -195,6 +195,7 @@ def test_packs_are_repaired_and_caught_up_during_an_upgrade(start_cluster, earli
     for node in cluster.nodes:
         node.program = earlier_program
     first, second, third = start_cluster(cluster).nodes
+    surely(first, "FILE.CREATE", "b")  # the last release keeps all files in packs
     files = {"0": upload(first, "0", 8)}
 
     def return_damaged(node, other, program):
@@ -213,5 +214,6 @@ def test_packs_are_repaired_and_caught_up_during_an_upgrade(start_cluster, earli
     for node in second, third:
         return_damaged(node, first, ASTERIAS)
     assert done("upgrade", "finalize", *http(cluster))["finalized"]
+    done("storage", "set", "b", "log", *http(cluster))
     return_damaged(first, second, ASTERIAS)
     assert first.metric("asterias_repair_values_total") == 1
