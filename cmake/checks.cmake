@@ -48,6 +48,8 @@ add_test(NAME mutants_listed COMMAND tools/mutants_listed.sh $<TARGET_FILE:aster
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(mutants_listed PROPERTIES LABELS "house;sim")
 sim_test(swarm --seeds 20)
+# Nodes restart while a lost data directory is being replaced.
+sim_test(replacement --seeds 1 --from 3 --scenario sim/scenarios/nodes.txt)
 sim_test(repeats --seeds 3 --from 100 --twice)
 foreach(scenario basic clocks crash disk partition reads shards3 votes wire hunt starts limits
         engine strangers replies rot directory_twin directory_copied directory_lost directory_old

@@ -105,18 +105,22 @@ port::Task<Result<void>> Replacer::note_at_majority(NodeId node, Offer offer) {
     CO_TRY(co_await note_place(node, offer));
     const auto members = access_.catalogue()->nodes;
     size_t noted = 1;
+    bool is_refused = false;
     for (const auto& member : members) {
         if (member.node == node || member.node == access_.self()) continue;
         wire::Writer note(24);
         note.u64(node.value).u64(offer.before.value).u64(offer.nonce);
         const auto said = co_await access_.call(member, kPlace, note.take(), kPlaceAnswerTime);
         if (said) ++noted;
+        is_refused |= !said && said.error().code == Errc::Conflict;
     }
-    if (noted < members.size() / 2 + 1)
-        co_return fail(Errc::Unavailable,
-                       "too few nodes have stored which directory gets the place of node " +
-                           to_string(node) + ", so no directory gets it yet");
-    co_return Result<void>{};
+    if (noted > members.size() / 2) co_return Result<void>{};
+    // A node that has restarted since it recorded the offer no longer knows who has asked for that
+    // life, and refuses it for ever. So the next attempt must offer a new life.
+    if (is_refused) offers_.erase(node);
+    co_return fail(Errc::Unavailable,
+                   "too few nodes have stored which directory gets the place of node " +
+                       to_string(node) + ", so no directory gets it yet");
 }
 
 port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
