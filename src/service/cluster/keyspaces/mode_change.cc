@@ -101,6 +101,7 @@ port::Task<Result<catalogue::Catalogue>> change_mode(ClusterAccess& access, std:
             missing = "the keyspace system has no leader that answers";
             continue;
         }
+        if (MUTANT(node_mode_changed_at_once)) co_return stored;
         const catalogue::Keyspace& k = *stored->find(name);
         // A node that lags behind the last step to `cp` or `async` only keeps a stricter rule.
         const bool needs_all = !is_last || k.settings.mode == dial::Mode::Sync;
