@@ -140,7 +140,10 @@ def transfer(bench: Bench, system: System, port: int, code: str = "") -> Figures
         # wrk ends with uploads under way. After that, MinIO refuses some of the reads.
         for method in ("GET", "PUT"):
             figures |= small_objects(bench, system, port, method)
-        os.kill(listener(port + NODES - 1, system.pids()), signal.SIGKILL)
+        victim = listener(port + NODES - 1, system.pids())
+        os.kill(victim, signal.SIGKILL)
+        if not isinstance(system, Minio):  # `asterias dev` reaps it, which must not disturb a Meter
+            wait_until("the end of a node", lambda: victim not in system.pids(), PATIENCE)
         wait_until("a read without a node", lambda: read(paths[0]), PATIENCE)
         figures |= timed("degraded", read)
     bench.raw.append(dict(figures, system=system.name, mode="objects", code=code))
@@ -153,9 +156,15 @@ def objects(bench: Bench) -> None:
         cluster.command += f" --s3-port {port}"
         return transfer(bench, cluster, port, code)
 
-    def of_minio() -> Figures:
+    def of_minio(attempts: int = 3) -> Figures:
+        """A MinIO that has just started sometimes refuses a whole upload as incomplete."""
         minio = bench.make(Minio)
-        return transfer(bench, minio, minio.base)
+        try:
+            return transfer(bench, minio, minio.base)
+        except RuntimeError as error:
+            if attempts == 1 or "IncompleteBody" not in str(error):
+                raise
+        return of_minio(attempts - 1)
 
     a, b, coded = bench.alternate(of_asterias, of_minio, functools.partial(of_asterias, "2+1"))
     row = bench.table.compare
