@@ -35,6 +35,12 @@ def test_service(soak_directory: pathlib.Path) -> None:
     run_script("service", soak_directory)
 
 
+@pytest.mark.soak("cpus", packages="package bare machine", build="")
+def test_cpus(soak_directory: pathlib.Path) -> None:
+    """Under systemd and a kernel with cgroup v2, a job gets no more than its `--cpus`."""
+    run_script("cpus", soak_directory)
+
+
 @pytest.mark.soak("container", packages="package image", build="")
 def test_container(soak_directory: pathlib.Path) -> None:
     """The Containerfile builds, and its nodes form a secured cluster, stop, and keep their data."""

@@ -1,4 +1,4 @@
-"""asterias run --cpus. A plain folder stands for the cgroup, so no kernel enforces the limit."""
+"""asterias run --cpus. A plain folder stands for the cgroup. `./dev soak cpus` has a real one."""
 import json
 import pathlib
 from collections.abc import Callable
