@@ -1,11 +1,13 @@
 """Replicas, leaders and fragments follow the goals of their keyspaces over regions."""
 import http.client
 
+from _backend import Site
 from _backup import done, refused, resp
 from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, await_why, told
 from _cluster import fetch, kill_together, run
 from _fragments import await_census, expect_files, fragments, upload
 from _locks import surely
+from _names import await_records
 from _regions import await_goals, in_regions, places
 from _replicas import await_equal_replicas
 from _tap import PATIENCE, poll
@@ -160,3 +162,23 @@ def test_a_gateway_serves_clients_and_holds_nothing(cluster):
     cluster.restart(first)
     poll(lambda: row_of(first) == ("gateway", 0), 2 * PATIENCE, "an empty node")
     assert row_of(gateway)[0] == "active" and surely(first, "INCR", "cart:n") == 2
+
+
+def test_dns_and_the_proxy_use_the_instances_of_their_region_while_it_has_one(start_cluster):
+    cluster, _ = in_regions(start_cluster, "eu", "us", "asia", dns=True, proxy=True)
+    site = Site(cluster.nodes[0], "web")
+    site.route()
+    site.policy(balance="round-robin")
+
+    def expect(node, *backends):
+        targets = sorted(f"1 1 {one.server_port} {one.id}.instance.asterias." for one in backends)
+        await_records(node, "web.service.asterias.", targets, "SRV")
+        site.settle(node)
+        answers = {site.ask(node=node).body.decode() for _ in range(6)}
+        assert answers == {one.id for one in backends}
+
+    with site.add("TAG", "eu") as in_eu, site.add("TAG", "us") as in_us:
+        for node, near in zip(cluster.nodes, ([in_eu], [in_us], [in_eu, in_us])):
+            expect(node, *near)
+        assert surely(site.node, "SERVICE.DEREGISTER", site.name, in_us.id) == 1
+        expect(cluster.nodes[1], in_eu)
