@@ -75,8 +75,9 @@ def start_cluster(request):
 
 
 @pytest.fixture(scope="module")
-def start_shared(request):
-    """A function that starts a cluster for all tests of a file."""
+def start_shared(request, no_process_outlives_a_failure):
+    """A function that starts a cluster for all tests of a file. The second argument makes pytest
+    end this fixture first, so that the file's last checks still find the nodes."""
     yield from starter(request)
 
 
