@@ -13,6 +13,7 @@ from _tap import PATIENCE, poll
 pytestmark = pytest.mark.together
 
 TOKEN = "the-token-of-the-store"
+FAULTS = [404, 404, 404, None, 500, LOST, EMPTY]
 
 
 def tickets_of(node):
@@ -32,13 +33,22 @@ def test_a_remote_that_fails_loses_nothing_and_its_token_stays_secret(
         next_one = faults.pop(0) if faults else None
         return None if next_one == EMPTY and not is_listing(request) else next_one
 
+    def has_met_faults():
+        """Depending on the requests that they hit, rclone may hide all faults from the node."""
+        if not faults:
+            if store_errors(cluster):
+                return True
+            faults.extend(FAULTS)
+        write(cluster, ("INCR", "traffic"))
+        return False
+
     cluster, target = start_cluster(nodes=1), "rclone:far:bucket/shop"
     with (server := WebDav()).serve(), Proxy(server.port, fault) as proxy:
         env = server.environment(proxy.server_address[1])
         env["RCLONE_CONFIG_FAR_BEARER_TOKEN"] = TOKEN
         write(cluster, ("SET", "before", 1))
         done("backup", "schedule", target, "--unencrypted", *http(cluster), env=env)
-        faults += [404, 404, 404, None, 500, LOST, EMPTY]
+        faults += FAULTS
         write(cluster, ("SET", "during", 2))
         joined = cluster.add_node()
         (ticket,) = poll(
@@ -46,7 +56,7 @@ def test_a_remote_that_fails_loses_nothing_and_its_token_stays_secret(
         )
         assert TOKEN.encode() in ticket.read_bytes()
         assert stat.S_IMODE(ticket.stat().st_mode) == 0o600
-        poll(lambda: not faults and store_errors(cluster), PATIENCE, "the end of the faults")
+        poll(has_met_faults, PATIENCE, "the end of the faults")
         done("backup", "now", *http(cluster))
         new = start_cluster(nodes=1)
         done("restore", target, "--to", "latest", *resp(new), env=env)
