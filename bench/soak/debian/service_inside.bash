@@ -8,6 +8,8 @@ trap '(($? == 0)) || { journalctl -u asterias -n 20; tail /shop.log; }' EXIT
 
 # nspawn covers parts of /proc. A sandbox gets its own only if a whole one exists, as on a machine.
 mount --mkdir -t proc proc /run/proc
+# It also makes /proc/sys read-only, where bubblewrap sets a limit of its own user namespace.
+mount --bind /run/proc/sys/user /proc/sys/user
 
 asterias init --secure --data /var/lib/asterias/node >/dev/null
 chown -R asterias: /var/lib/asterias/node
