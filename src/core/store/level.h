@@ -23,7 +23,9 @@ enum class Level : uint8_t {
     // A history has an identity, a cluster can be paused, and internal names are reserved.
     // A forwarded error names its kind.
     Histories = 7,
+    // A goal can name a second region. All nodes record lost fragments, and give second opinions.
+    Inventories = 8,
 };
-inline constexpr Level kNewestLevel = Level::Histories;
+inline constexpr Level kNewestLevel = Level::Inventories;
 
 }  // namespace asterias::kv

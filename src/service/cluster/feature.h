@@ -49,6 +49,18 @@ struct ContentFault {
 // Scrub is the regular check. The others are `asterias verify` with and without --report-only.
 enum class CheckKind : uint8_t { Scrub, Report, Repair };
 
+// Data that lies outside the groups, and needs the same nodes.
+struct Spread {
+    std::string what;               // such as "large files"
+    std::vector<NodeId> holders{};  // the nodes that answer, and are known to have their share
+    uint32_t needed = 1;            // the data is lost if fewer holders remain
+    uint32_t promised = 0;          // the failures of nodes that it should survive
+};
+struct Spreads {
+    std::vector<Spread> all{};
+    std::string unknown{};  // why `all` may be incomplete or outdated, or empty
+};
+
 // Only `facet` and `find` are required.
 struct Feature {
     // The main keyspace. `find` is not called while this keyspace exists and has no leader.
@@ -79,6 +91,9 @@ struct Feature {
     // Names the content that is locked against deletion, or returns an empty text. A drop of the
     // keyspace needs a further flag unless the text is empty.
     port::Task<Result<std::string>> (*find_locked)(ClusterAccess&) = nullptr;
+
+    // Returns where the data lies that the feature keeps outside its groups.
+    port::Task<Spreads> (*find_spreads)(ClusterAccess&) = nullptr;
 
     // The name of a call between nodes (calls.h), and the handler of that call.
     std::string_view call{};
