@@ -1,8 +1,9 @@
-// The payloads of `scrub` and `renew`, and a ledger, from a peer that says anything. What is read
-// can be written, and is read again as the same.
+// The payloads of `scrub`, `renew` and `opinion`, and a ledger, from a peer that says anything.
+// What is read can be written, and is read again as the same.
 #include <cstdlib>
 
 #include "service/cluster/repair/ledger.h"
+#include "service/cluster/repair/second_opinion.h"
 #include "service/cluster/repair/verdict.h"
 
 using namespace asterias;
@@ -23,6 +24,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     read_twice(data, decode_scrub_request);
     read_twice(data, decode_scrub_reply);
     read_twice(data, decode_renew_request);
+    (void)decode_opinion_request(data);
     catalogue::Catalogue known;
     known.nodes.push_back({.node = NodeId(1)});
     known.sections[catalogue::Section::Scrub] = data;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "service/cluster/health/findings.h"
+#include "service/cluster/repair/second_opinion.h"
 
 namespace asterias::node {
 namespace {
@@ -45,6 +46,14 @@ Finding finding_of(const Doubt& doubt, const ClusterAccess& access) {
     const Feature* feature = doubt.replicas.empty() ? access.features().of(keyspace) : nullptr;
     const FindingCode code = feature ? feature->fault : FindingCode::DamageNotRepaired;
     return {code, doubt.node, doubt.group, keyspace, doubt.what, doubt.next};
+}
+
+// The references outlive the task.
+port::Task<> compare_suspects(ClusterAccess& access, Verifier& verifier, GroupId group,
+                              uint64_t rate) {
+    if (!check_repairable(*access.catalogue())) co_return;
+    const ComparePlan plan{.pace = steady_pace(rate), .notes_damage = true};
+    co_await verifier.verify(group, plan);
 }
 
 }  // namespace
@@ -210,6 +219,11 @@ Repairs::Repairs(RepairParts parts, CallTable& calls, Registry& registry, Log lo
       lost_values_(access_, registry) {
     calls.add(kScrub, std::bind_front(&CopyReader::answer, &reader_));
     calls.add(kRenew, std::bind_front(&Sponsor::answer, &sponsor_));
+    add_second_opinion_calls(calls, access_, [this](GroupId group) {
+        return compare_suspects(
+            access_, verifier_, group,
+            urgent_rate(options_, copy_rate_of(balance_, *access_.catalogue(), group)));
+    });
 }
 
 void Repairs::start() {

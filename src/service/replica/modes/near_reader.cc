@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "facet/all/evaluate.h"
 #include "service/replica/driver/group.h"
 #include "service/replica/leader/offload.h"
+#include "service/replica/modes/dry_run.h"
 
 namespace asterias::replica {
 namespace {
@@ -67,26 +67,10 @@ private:
     uint64_t work_ = 0;
 };
 
-// Nothing: only the leader can answer. It passes on what the view throws.
-std::optional<kv::Reply> read_from(kv::View& view, const kv::Command& command,
-                                   kv::Context context) {
-    context.view = &view;
-    const std::vector<Bytes> keys = kv::keys_read(command);
-    std::vector<kv::Record> records(keys.size());
-    std::vector<const kv::Record*> found(keys.size());
-    size_t bytes = 0;
-    for (size_t i = 0; i < keys.size(); ++i) {
-        const std::optional<Bytes> stored = view.get(keys[i]);
-        if (!stored) continue;
-        auto record = kv::decode_record(*stored);
-        if (!record || (bytes += stored->size()) > kv::kReplyBytesMax) return std::nullopt;
-        records[i] = std::move(*record);
-        found[i] = &records[i];
-    }
-    kv::Evaluation evaluation = evaluate_trapped(
-        [&] { return kv::evaluate(command, keys, found, context); }, context.level);
-    if (!evaluation.writes.empty()) return std::nullopt;
-    return std::move(evaluation.reply);
+// Returns nothing if only the leader can answer.
+std::optional<kv::Reply> reply_of(Result<kv::Evaluation> evaluation) {
+    if (!evaluation || !evaluation->writes.empty()) return std::nullopt;
+    return std::move(evaluation->reply);
 }
 
 kv::Context context_in(const Group& group) {
@@ -261,7 +245,7 @@ std::optional<Answer> NearReader::prove(const Incoming& request, Instant now) co
 uint64_t NearReader::serve(Incoming request, Answer answer) {
     EngineView view(group_.parts.engine, applier_.is_writing());
     try {
-        auto reply = read_from(view, *request.command, context_in(group_));
+        auto reply = reply_of(dry_run(view, *request.command, context_in(group_)));
         if (reply) answer.reply = std::move(*reply);
         reply ? group_.answer(request.origin, std::move(answer)) : refuse(request);
     } catch (const kv::MustWait&) {
@@ -278,14 +262,7 @@ port::Task<> NearReader::serve_elsewhere(Incoming request, Answer answer) {
     const auto reply = std::make_shared<std::optional<kv::Reply>>();
     port::Engine::Work read = [reply, command = *request.command,
                                context = context_in(group_)](port::EngineSnapshot& engine) {
-        Overlay::Frozen nothing{.pages = {}, .written = {}, .bytes_max = kv::kValueBytesMax};
-        FrozenView view(nothing, engine);
-        try {
-            *reply = read_from(view, command, context);
-            if (!view.unreadable.empty()) reply->reset();
-        } catch (const FrozenView::Damaged&) {
-            reply->reset();
-        }
+        *reply = reply_of(dry_run(engine, command, context));
     };
     ++elsewhere_;
     port::Engine& engine = group_.parts.engine;

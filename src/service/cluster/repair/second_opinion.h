@@ -1,0 +1,36 @@
+// service/cluster/repair/second_opinion.h: asks a second replica before data is destroyed on the
+// word of a leader (docs/internals/adr/0120-two-witnesses.md). Threading: shard 0.
+#pragma once
+
+#include "service/cluster/access.h"
+#include "service/cluster/calls.h"
+
+namespace asterias::node {
+
+// Evaluates the read `command` (also a facet's call) on the state of a replica with data other than
+// first.leader's, which has applied at least first.index (it waits briefly for that). Returns
+// nullopt only if the group has no other replica with data among its members. Errors: Unavailable.
+port::Task<Result<std::optional<kv::Reply>>> ask_second_replica(ClusterAccess& access,
+                                                                GroupId group, kv::Command command,
+                                                                execute::Evidence first);
+// A row was unreadable, or two replicas disagreed. Has the replicas of the group compared soon, so
+// that the wrong one is repaired (and stops leading). Cheap to call often, from any node.
+void suspect_replicas(ClusterAccess& access, GroupId group);
+
+// Adds the handlers behind the two functions above. `compare` compares the replicas of a group, and
+// orders their repair. `access` outlives `calls`.
+void add_second_opinion_calls(CallTable& calls, ClusterAccess& access,
+                              std::function<port::Task<>(GroupId)> compare);
+
+// The payload of the call `opinion` (docs/internals/formats/repair.md).
+struct OpinionRequest {
+    ClusterId cluster;
+    GroupId group;
+    ReplicaId replica;
+    LogIndex at_least;
+    kv::Command command;
+};
+// Errors: Corrupt.
+Result<OpinionRequest> decode_opinion_request(const Bytes& payload);
+
+}  // namespace asterias::node
