@@ -183,7 +183,7 @@ Checked<> respond_completed(S3Call& call, const file::Written& entry,
     const std::string origin = (call.exchange.is_encrypted() ? "https://" : "http://") +
                                std::string(call.request.header("host").value_or(""));
     s3::Document result("CompleteMultipartUploadResult");
-    result.text("Location", origin + call.request.path)
+    result.text("Location", origin + http::as_url(call.request.path))
         .text("Bucket", call.request.name.bucket)
         .text("Key", call.request.name.key)
         .text("ETag", in_quotes(entry.etag));

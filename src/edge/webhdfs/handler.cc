@@ -72,7 +72,7 @@ Answered<> redirect(const Visit& visit, const std::string& added) {
     const auto host = head.header("host");
     if (!host) return problem(HdfsError::Invalid, "the request needs the header Host");
     std::string url = (visit.exchange.is_encrypted() ? "https://" : "http://") +
-                      std::string(*host) + head.path + "?" + added;
+                      std::string(*host) + http::as_url(head.path) + "?" + added;
     for (const auto& [name, value] : visit.request.parameters)
         if (name != "noredirect" && name != "data")
             url += "&" + http::percent_encoded(name) + "=" + http::percent_encoded(value);

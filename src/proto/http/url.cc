@@ -84,6 +84,16 @@ std::string percent_encoded(std::string_view text) {
     return out;
 }
 
+std::string as_url(std::string_view text) {
+    std::string out;
+    for (const char& c : text)
+        if (wire::is_alphanumeric_or(c, "-._~:/?#[]@!$&'()*+,;=%"))
+            out += c;
+        else
+            out += percent_encoded({&c, 1});
+    return out;
+}
+
 std::optional<std::string> percent_decoded(std::string_view text) {
     std::string out;
     if (!append_decoded(out, text)) return std::nullopt;

@@ -51,6 +51,9 @@ std::optional<Endpoint> parse_endpoint(std::string_view text);
 
 // Escapes all but the unreserved characters (RFC 3986, section 2.3).
 std::string percent_encoded(std::string_view text);
+// Escapes the bytes of a URL, or of a part of one, that no URL may have. Clients read such bytes in
+// a header as Latin-1, and would then ask for another name.
+std::string as_url(std::string_view text);
 // Returns nullopt for an invalid escape. A plus sign stays as it is.
 std::optional<std::string> percent_decoded(std::string_view text);
 // Keeps a percent sign that begins no valid escape.

@@ -52,6 +52,7 @@ TEST(Url, AnEndpointCannotAddToARequest) {
 
 TEST(Url, AnInvalidEscapeIsRefusedOrKept) {
     EXPECT_EQ(percent_encoded("aZ9-._~ /%\xff"), "aZ9-._~%20%2F%25%FF");
+    EXPECT_EQ(as_url("/a=ü b/%2F+{?c&d"), "/a=%C3%BC%20b/%2F+%7B?c&d");
     EXPECT_EQ(percent_decoded("a+%2f%2F%2541"), "a+//%41");
     for (const char* wrong : {"%", "%4", "%4g", "%-1", "%%%"}) {
         EXPECT_EQ(percent_decoded(wrong), std::nullopt) << wrong;

@@ -116,6 +116,7 @@ def test_a_listener_redirects_all_but_challenges_and_its_own_routes(node, site):
     answer = ask(site, node.web, "/a//b?c", host=f"{site.name}:80")
     assert (answer.status, answer.headers["Location"]) == (301, f"https://{site.name}:8443/a//b?c")
     assert ask(site, node.web, method="POST").status == 308
+    assert ask(site, node.web, "/{a}%20").headers["Location"].endswith(":8443/%7Ba%7D%20")
     assert ask(site, node.web, "/plain").status == 200
     assert ask(site, node.web, "/.well-known/acme-challenge/token").status == 200
     assert ask(site, node.web, "/.well-known/acme-challenge/../../a").status == 301

@@ -97,6 +97,18 @@ def test_the_summary_of_the_root_skips_a_bucket_that_denies_listings(folder):
     folder.s3.delete_bucket_policy(Bucket=folder.bucket)
 
 
+def test_a_redirect_escapes_a_name_that_hadoop_sends_unescaped(folder):
+    with socket.create_connection(folder.hdfs.address, PATIENCE) as link:
+        target = f"/webhdfs/v1/{folder.bucket}/city=München/50%25?op=CREATE"
+        link.sendall(f"PUT {target} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n".encode())
+        with http.client.HTTPResponse(link) as response:
+            response.begin()
+            location = response.getheader("Location")
+    assert location.isascii()
+    assert folder.hdfs.send("PUT", location, b"abc")[0] == 201
+    assert folder.walk() == ["city=München/50%"]
+
+
 def test_a_folder_outlives_its_last_entry(folder):
     folder.make("a/file", "b/file", "c/sub/file", "d/sub/file", "e/sub/")
     assert folder("DELETE", "a/file") is folder.rename("b/file", "file") is True

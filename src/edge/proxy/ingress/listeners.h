@@ -7,6 +7,7 @@
 
 #include "port/net.h"
 #include "proto/http/server.h"
+#include "proto/http/url.h"
 
 namespace asterias::edge_proxy {
 
@@ -51,7 +52,7 @@ inline int write_redirect(std::string& head, std::string_view method, std::strin
     if (port != 443) location.append(":").append(std::to_string(port));
     if (!target.starts_with('/')) location += '/';
     http::put_status(head, status, status == 301 ? "Moved Permanently" : "Permanent Redirect");
-    http::put_header(head, "Location", location.append(target));
+    http::put_header(head, "Location", location.append(http::as_url(target)));
     return status;
 }
 

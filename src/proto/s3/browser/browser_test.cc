@@ -103,6 +103,8 @@ TEST(S3Form, RedirectsOnlyToAWebAddress) {
               "https://a.test/?b&bucket=media&key=u%2Fa.png&etag=%22t%22#c");
     for (const char* url : {"javascript://a", "http", "/page", "http://a.test/\r\nb: c"})
         EXPECT_EQ(upload({{"success_action_redirect", url}}).value().redirect, "") << url;
+    EXPECT_EQ(upload({{"success_action_redirect", "http://a/ü"}}).value().redirect,
+              "http://a/%C3%BC");
 }
 
 TEST(S3FormPolicy, MustNameEachFieldAndHoldForIt) {

@@ -232,7 +232,7 @@ std::string redirect_in(const FormFields& fields) {
     if (url.empty()) url = fields["redirect"];
     const std::string_view scheme = url.substr(0, url.find("://"));
     const bool is_web = http::is_named(scheme, "http") || http::is_named(scheme, "https");
-    return is_web && url != scheme && http::is_header_value(url) ? std::string(url) : "";
+    return is_web && url != scheme && http::is_header_value(url) ? http::as_url(url) : "";
 }
 
 }  // namespace
