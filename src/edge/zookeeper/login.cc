@@ -93,9 +93,12 @@ void Login::take_digest(const std::string& credentials) {
     const std::string name(http::cut(rest, ":")), password(rest);
     const std::string hash = json::to_base64(from_hex(lua::sha1_hex(credentials)).value());
     const zk::Identity digest{"digest", name + ":" + hash, true};
+    // Java's client may send its login twice.
+    if (std::ranges::count(proved_, zk::Identity{digest.scheme, digest.id}) > 0)
+        return conclude(zk::Answer());
     if (!add(digest)) return conclude(zk::Answer{zk::Code::AuthFailed});
-    if (!parts_.logins.has_users() || has_own_user() ||
-        (rights_ && !parts_.gateway.options.guard->knows(name)))
+    if (!parts_.logins.has_users() ||
+        (rights_ && name != edge::kDefaultUser && !parts_.gateway.options.guard->knows(name)))
         return conclude(zk::Answer());
     const auto on_verdict = [this, self = anchor_.weak(), digest, name,
                              password](edge::Guard::Verdict verdict) {
@@ -104,16 +107,18 @@ void Login::take_digest(const std::string& credentials) {
             return conclude(std::unexpected(edge::kBusyPasswords));
         auto user = parts_.logins.conclude(verdict, peer_, name, password, parts_.wrong_passwords);
         if (!user) return conclude(zk::Answer(), edge::wait_after_wrong_password(++failures_));
-        if (!user->is_guest) prefer_user_in_acls(digest, user->name);
-        conclude(become(std::move(*user)) ? Outcome() : kNoSeat);
+        if (!user->is_guest && !prefer_user_in_acls(digest, user->name))
+            return conclude(zk::Answer{zk::Code::AuthFailed});
+        conclude(has_own_user() || become(std::move(*user)) ? Outcome() : kNoSeat);
     };
     give_up_ = parts_.logins.check(peer_, name, password, on_verdict);
 }
 
 // An entry of the scheme `auth` must outlast the password, and not store a weak hash of it.
-void Login::prefer_user_in_acls(const zk::Identity& digest, const std::string& user) {
-    if (add({"sasl", user, true}))
-        std::ranges::replace(proved_, digest, zk::Identity{digest.scheme, digest.id});
+bool Login::prefer_user_in_acls(const zk::Identity& digest, const std::string& user) {
+    std::ranges::replace(proved_, digest, zk::Identity{digest.scheme, digest.id});
+    gather_identities();
+    return add({"sasl", user, true});
 }
 
 // DIGEST-MD5 needs the secret itself, which the cluster stores only for access keys.

@@ -1,6 +1,7 @@
 // edge/zookeeper/login.h: the user of a connection, and its identities in ACLs.
 // 1. As in ZooKeeper, any name and password give an identity of the scheme `digest`.
 // 2. The first ones that are those of a user also make the connection that user.
+// 3. The hash of a user's password never enters an ACL through the scheme `auth`.
 // Threading: one shard.
 #pragma once
 
@@ -32,7 +33,7 @@ public:
 
 private:
     void take_digest(const std::string& credentials);
-    void prefer_user_in_acls(const zk::Identity& digest, const std::string& user);
+    bool prefer_user_in_acls(const zk::Identity& digest, const std::string& user);
     void take_sasl(std::string_view token);
     bool has_own_user() const { return rights_ && rights_->user().name != users::kDefault; }
     bool add(const zk::Identity& identity);

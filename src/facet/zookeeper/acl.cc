@@ -27,6 +27,16 @@ bool matches(const AclEntry& entry, const Identity& identity) {
     return network && address && network->has(*address);
 }
 
+std::string name_in(const AclEntry& digest) {
+    return digest.id.str().substr(0, digest.id.view().find(':'));
+}
+
+bool repeats_user(const AclEntry& entry, const Acl& all) {
+    return entry.scheme.view() == "digest" &&
+           std::ranges::count(all, AclEntry{entry.permissions, Bytes::literal("sasl"),
+                                            Bytes::copy(name_in(entry))}) > 0;
+}
+
 }  // namespace
 
 bool permits(const Bytes& acl, int32_t permissions, const Identities& client) {
@@ -60,9 +70,24 @@ Acl shown_acl(const Bytes& acl, const Identities& client) {
     Acl entries = Reader(acl.empty() ? Bytes::literal(kOpenAcl) : acl).acl();
     if (permits(acl, kAdmin, client)) return entries;
     for (AclEntry& entry : entries)
-        if (entry.scheme.view() == "digest")
-            entry.id = Bytes::copy(entry.id.str().substr(0, entry.id.view().find(':')) + ":x");
+        if (entry.scheme.view() == "digest") entry.id = Bytes::copy(name_in(entry) + ":x");
     return entries;
+}
+
+std::vector<std::string> names_with_hash(const Bytes& acl) {
+    std::vector<std::string> names;
+    if (!acl.view().contains("sasl")) return names;
+    for (const Acl all = Reader(acl).acl(); const AclEntry& entry : all)
+        if (repeats_user(entry, all)) names.push_back(name_in(entry));
+    return names;
+}
+
+Bytes without_hashes(const Bytes& acl, const std::vector<std::string>& users) {
+    Acl kept;
+    for (const Acl all = Reader(acl).acl(); const AclEntry& entry : all)
+        if (!repeats_user(entry, all) || std::ranges::count(users, name_in(entry)) == 0)
+            kept.push_back(entry);
+    return Writer().acl(kept).take();
 }
 
 bool is_same_secret(std::string_view a, std::string_view b) {

@@ -26,6 +26,12 @@ std::optional<Bytes> stored_acl(const Bytes& sent, const Identities& client);
 // Only a client that may change the ACL sees the hashes of its passwords.
 Acl shown_acl(const Bytes& acl, const Identities& client);
 
+// Returns each NAME for which the ACL has `digest:NAME:HASH` beside a `sasl:NAME` with the same
+// permissions. Version 0.4.0 stored that for `auth` if the user NAME had sent its password twice.
+std::vector<std::string> names_with_hash(const Bytes& acl);
+// Removes those entries of the scheme `digest` whose NAME is one of `users`.
+Bytes without_hashes(const Bytes& acl, const std::vector<std::string>& users);
+
 // Its time does not show where the two differ.
 bool is_same_secret(std::string_view a, std::string_view b);
 

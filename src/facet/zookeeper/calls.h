@@ -108,6 +108,23 @@ struct Changes {
     WIRE_FIELDS(logged, is_lost, records)
 };
 
+// Sweep takes one step of a pass that removes the hashes of passwords (acl.h) from all ACLs. The
+// tree knows no users, so a first pass only collects names, and the caller then names the users.
+struct SweepWish {
+    std::vector<std::string> users{};  // if the last pass is done, they begin another one
+    WIRE_FIELDS(users)
+};
+struct SweepState {
+    bool is_done = false;
+    std::string next{};                // the key at which the pass goes on
+    std::vector<std::string> users{};  // this pass removes their hashes
+    std::vector<std::string> names{};  // it has kept theirs
+    WIRE_FIELDS(is_done, next, users, names)
+};
+// A restore has brought ACLs that need a pass.
+inline constexpr std::string_view kSweepNotification = "h";
+inline constexpr std::string_view kNoTree = "ERR no client has used the ZooKeeper port";
+
 // Measure and Erase each take one step. The caller repeats them while the answer has more.
 struct Subtree {
     std::string path{}, from{};

@@ -11,7 +11,7 @@ namespace {
 // A command takes no further request or record once it has written or read this much.
 constexpr size_t kStepBytes = 1024 * 1024;
 constexpr size_t kSubtreeStepNodes = 2048;
-constexpr size_t kGapsMost = 128;
+constexpr size_t kGapsMost = 128, kSweptNamesMost = 4096, kSweptNameBytesMost = 256;
 
 struct Gaps {
     std::vector<int64_t> ends{};  // for each gap, the zxid before it and its own last one
@@ -154,6 +154,52 @@ SubtreeStep erase_subtree(Tree& tree, const Subtree& subtree) {
     erase_with_session(tree, subtree.path);
     ++step.nodes;
     return step;
+}
+
+// Returns true if it has changed the ACL.
+bool sweep_acl(SweepState& state, Bytes& acl) {
+    bool has_user = false;
+    for (const std::string& name : names_with_hash(acl))
+        if (std::ranges::count(state.users, name) > 0)
+            has_user = true;
+        else if (state.names.size() < kSweptNamesMost && name.size() <= kSweptNameBytesMost &&
+                 std::ranges::count(state.names, name) == 0)
+            state.names.push_back(name);
+    if (has_user) acl = without_hashes(acl, state.users);
+    return has_user;
+}
+
+// An imported ACL is as its clients have made it.
+void sweep_record(Tree& tree, SweepState& state, const kv::Pair& pair) {
+    if (pair.key.view().starts_with(std::to_underlying(Table::Node))) {
+        Node node = members::decode<Node>(pair.value).value();
+        if (node.origin == 0 && sweep_acl(state, node.acl)) tree.put_as(pair.key.view(), node);
+        return;
+    }
+    auto record = members::decode<ChangeRecord>(pair.value).value();
+    bool has_changed = false;
+    for (Event& event : record.events)
+        has_changed |= sweep_acl(state, event.acl);
+    if (has_changed) tree.put_as(pair.key.view(), record);
+}
+
+// Events copy the ACLs of their znodes, so a pass takes them after the znodes.
+kv::Reply sweep_hashes(Tree& tree, const SweepWish& wish) {
+    constexpr size_t kStepRecords = 256;
+    if (!tree.exists()) return kv::Reply::error(kNoTree);
+    const std::string key = kv::key_of(Table::Sweep), events = kv::key_of(Table::Change);
+    auto state = tree.get_as<SweepState>(key).value_or(SweepState());
+    if (state.is_done && wish.users.empty()) return kv::reply_for(state);
+    if (state.is_done) state = {.users = wish.users};
+    const bool has_events = state.next.starts_with(events);
+    const auto page =
+        tree.page_from(has_events ? events : kv::key_of(Table::Node), state.next, kStepRecords);
+    for (const kv::Pair& pair : page.items)
+        sweep_record(tree, state, pair);
+    state.next = page.has_more ? page.items.back().key.str() + '\0' : events;
+    state.is_done = has_events && !page.has_more;
+    tree.put_as(key, state);
+    return kv::reply_for(state);
 }
 
 void on_timer(Tree& tree, std::string_view lease) {

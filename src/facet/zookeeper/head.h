@@ -8,6 +8,12 @@
 
 namespace asterias::zookeeper {
 
+// Some clients hold a zxid in a double, so a tree stays below this one. A tree that has begun before
+// kv::Level::Inventories is wide: it lies above, and follows the clock 1,024 times as fast.
+inline constexpr int64_t kWideZxid = int64_t{1} << 53;
+// Returns the next number that a double holds exactly.
+int64_t next_zxid(int64_t zxid);
+
 struct Head {
     int64_t zxid = 0;
     int64_t began = 0;   // the zxid after the last jump; sessions with a lower ID have ended
@@ -19,6 +25,8 @@ struct Head {
     void jump(int64_t now_ms);
     // Moves the zxid to the clock, unless that has happened within `uptime_ms`. Sessions go on.
     void catch_up(int64_t now_ms, int64_t uptime_ms);
+    // Passes the zxids that a wide tree has used until now.
+    void widen(int64_t now_ms);
 };
 
 // Returns the item of a backup as a restore loads it.

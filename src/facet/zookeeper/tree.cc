@@ -62,6 +62,8 @@ Tree::Tree(kv::Run& run) : FacetStore(run), head(members::decode<Head>(stored_he
         head.era = std::max(head.era, run.context.era);
         // A read cannot store the jump, but it must serve no earlier session.
         head.began = head.zxid + 1;
+        // A leader of version 0.4.0 would widen the tree, and an earlier backup would not show that.
+        if (is_new && run.context.level < kv::Level::Inventories) head.zxid = kWideZxid;
         if (run.c.is_write()) head.jump(now_ms());
         if (run.c.is_write() && is_new) plant();
     }
@@ -77,6 +79,8 @@ void Tree::plant() {
         if (path != "/") ++edit(parent_of(path)).children;
     }
     edit("/zookeeper/config").acl = Writer().acl(readable).take();
+    if (run().context.level >= kv::Level::Inventories)
+        put_as(kv::key_of(Table::Sweep), SweepState{.is_done = true});
 }
 
 void Tree::finish() {
@@ -242,10 +246,14 @@ void Tree::visit_children(std::string_view path, const Node& node,
 }
 
 kv::Reply load_znodes(Tree& tree, const SavedZnodes& saved) {
+    bool needs_sweep = false;
     for (auto [path, node] : saved.all) {
         if (!is_valid_path(path) || !tree.find(parent_of(path)))
             return kv::Reply::error("ERR the parent of a restored znode has been deleted");
         if (tree.find(path)) continue;
+        if (std::max(node.mzxid, node.pzxid) >= kWideZxid && tree.head.zxid < kWideZxid)
+            tree.head.widen(tree.now_ms());
+        needs_sweep |= !names_with_hash(node.acl).empty();
         tree.begin();
         const auto data = node.is_null ? std::nullopt : std::optional(node.data);
         node.czxid = node.mzxid = node.pzxid = tree.stamp();
@@ -256,6 +264,10 @@ kv::Reply load_znodes(Tree& tree, const SavedZnodes& saved) {
         tree.set_data(tree.insert(path, std::move(node)), data);
         // The saved counter of the parent includes this child already.
         if (parent_of(path) != "/") --tree.edit(parent_of(path)).created;
+    }
+    if (needs_sweep) {
+        tree.put_as(kv::key_of(Table::Sweep), SweepState());
+        kv::ring(tree.run(), kSweepNotification);
     }
     return kv::Reply::ok();
 }

@@ -18,6 +18,7 @@ enum class Table : char {
     Data = 'd',
     Ephemeral = 'e',
     Gaps = 'g',
+    Sweep = 'h',
     Node = 'n',
     Session = 's'
 };
@@ -78,13 +79,14 @@ public:
     explicit Tree(kv::Run& run);
     void finish();
 
+    using FacetStore::exists;
     int64_t now_ms() const { return run().context.now_ms; }
     // An upper bound of the bytes that the command has written so far.
     size_t work() const { return work_; }
 
     void begin();
     // Returns the zxid of the changes since begin().
-    int64_t stamp() { return head.zxid = before_.zxid + 1; }
+    int64_t stamp() { return head.zxid = next_zxid(before_.zxid); }
     void roll_back();
 
     // Returns null if there is no such znode. The pointer lasts until the znode is erased.

@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/zookeeper/calls.h"
+#include "facet/zookeeper/head.h"
 
 namespace asterias::zookeeper {
 namespace {
@@ -85,6 +86,32 @@ TEST_F(TreeTest, ASessionEndsIfItsHistoryIsLost) {
     EXPECT_EQ(attach(own.session).session, 0);
     EXPECT_GT(attach().session, own.session + 1'000'000'000);
     EXPECT_TRUE(changes(own.logged).is_lost);
+}
+
+TEST(Zxids, EachIsExactAsADoubleAndNoJumpGoesBack) {
+    constexpr int64_t kIn2027Ms = 1'800'000'000'000, kIn2080Ms = 3'480'000'000'000;
+    for (const int64_t start : {int64_t{0}, kWideZxid + 1}) {
+        Head head{.zxid = start};
+        for (const int64_t now_ms : {kIn2027Ms, kIn2027Ms, int64_t{0}, kIn2080Ms}) {
+            const int64_t before = head.zxid;
+            head.jump(now_ms);
+            EXPECT_GT(head.zxid, before + 1'000'000);
+            EXPECT_EQ(head.zxid < kWideZxid, start == 0);
+            for (const int64_t zxid : {head.zxid, next_zxid(head.zxid)})
+                EXPECT_EQ(static_cast<int64_t>(static_cast<double>(zxid)), zxid);
+        }
+    }
+    EXPECT_EQ(next_zxid(kWideZxid - 2), kWideZxid - 1);
+}
+
+TEST(Zxids, ASecondRestoreOfABackupPassesTheWritesOfTheFirst) {
+    constexpr int64_t kNowMs = 1'800'000'000'000;
+    Head saved;
+    saved.jump(kNowMs);
+    Head first = saved, second = saved;
+    first.jump(kNowMs + 1000);
+    second.jump(kNowMs + 2000);
+    EXPECT_GT(second.zxid, first.zxid + 1'000'000);
 }
 
 TEST_F(TreeTest, ARefusedLoginFreesALockOnlyWhenItsLeaseEnds) {

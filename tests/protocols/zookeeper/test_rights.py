@@ -121,6 +121,17 @@ def test_a_new_password_keeps_the_acls_and_ends_the_old_holder(node, session):
     assert holder.is_cut_off() and session(node, after=holder).timeout_ms == 0
 
 
+def test_no_sequence_of_logins_stores_the_hash_of_a_password(node, session):
+    add_user(node, "eve", "--role", "writer")
+    for names in ["eve", "eve"], ["root", "eve"], ["eve", "root", "eve", "root"]:
+        client = session(node)
+        for name in names:
+            assert client.ask("auth", 0, "digest", f"{name}:{password_of(name)}") == []
+        (path,) = client.create("/logins", acl=PRIVATE, mode=2)
+        expected = [[31, b"sasl", name.encode()] for name in dict.fromkeys(names)]
+        assert client.ask("get_acl", path)[0] == expected
+
+
 def test_a_refused_client_can_try_again_after_a_pause(node, session):
     login = told(node, "app", "create", "wiki")["variables"]["ZOOKEEPER_DIGEST"]
     told(node, "app", "set", "wiki", "--paused")
@@ -141,6 +152,10 @@ def test_a_certificate_names_the_user_and_an_identity(start_cluster, session, tm
     assert shop.create("/other") == stranger.create("/shop") == NO_AUTH
     assert shop.create("/shop", acl=PRIVATE) == [b"/shop"]
     assert shop.ask("get_acl", "/shop")[0] == [[31, b"x509", b"CN=shop"]]
+    shop.ask("auth", 0, "digest", "root:" + password_of("root"))
+    shop.create("/shop/both", acl=PRIVATE)
+    assert [entry[1] for entry in shop.ask("get_acl", "/shop/both")[0]] == [b"x509", b"sasl"]
+    assert shop.create("/other") == NO_AUTH
     shop.create("/shop/theirs", acl=[(31, "x509", "CN=stranger")])
     assert shop.ask("get", "/shop/theirs", False) == NO_AUTH
 

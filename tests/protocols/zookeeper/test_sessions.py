@@ -172,7 +172,7 @@ def test_a_new_era_or_tree_ends_all_sessions_and_raises_the_zxid(start_cluster, 
     asterias(node, *command.split())
     assert old.is_cut_off() and session(node, after=old).timeout_ms == 0
     new = session(node)
-    assert new.create("/held") == [b"/held"] and new.zxid > old.zxid
+    assert new.create("/held") == [b"/held"] and old.zxid < new.zxid < 2**53
 
 
 def test_a_cold_copy_repeats_no_zxid_and_ends_the_sessions_that_saw_more(start_cluster, session):
