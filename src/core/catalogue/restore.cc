@@ -50,6 +50,11 @@ struct Restorer {
                                    ? place.keyspace != kDefault
                                    : std::ranges::count(boundary.tracked, kAllKeys) > 0;
         if (step.what == What::Begin && is_moving) return partitions_change();
+        if (step.what == What::Begin && step.items.view() == kClears) {
+            if (step.label == state.label && state.position == 0)
+                remove(kv::flushed_prefixes(place.keyspace, std::nullopt));
+            return {};
+        }
         if (step.what == What::Begin && !state) state.label = step.label;
         if (step.label != state.label) return {};
         if (step.what == What::Cancel) cancel();
@@ -80,8 +85,11 @@ struct Restorer {
     void cancel() {
         // Before the first Load step, all keys were written by clients and must stay.
         if (std::exchange(boundary.restoring, {}).position == 0) return;
-        auto prefixes = kv::flushed_prefixes(place.keyspace, std::nullopt);
-        prefixes.push_back(kv::request_key(place.keyspace, ""));
+        remove(kv::flushed_prefixes(place.keyspace, std::nullopt));
+        remove({kv::request_key(place.keyspace, "")});
+    }
+
+    void remove(const std::vector<Bytes>& prefixes) {
         for (const Bytes& prefix : prefixes)
             writes.push_back({prefix, {}, kv::after_prefix(prefix)});
     }
@@ -190,7 +198,7 @@ Decided evaluate_restore(const Boundary& now, const Bytes& encoded, Place place,
     reply.items = {kv::Reply::bulk(Bytes::copy(state.label)),
                    kv::Reply::number(static_cast<int64_t>(state.position)),
                    kv::Reply::number(state.sealed)};
-    if (restorer.boundary == now) return decided;
+    if (restorer.boundary == now && restorer.writes.empty()) return decided;
     restorer.writes.push_back({boundary_key(place.group), encode(restorer.boundary)});
     decided.evaluation.writes = std::move(restorer.writes);
     decided.boundary = std::move(restorer.boundary);

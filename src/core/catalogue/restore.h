@@ -28,8 +28,11 @@ struct RestoreStep {
     What what = What::Look;
     std::string label;      // names the backup and its keyspace
     uint64_t position = 0;  // Load, Seal, Finish: the number of items that were loaded before
-    Bytes items{};  // Load: see core/store/items.h. Finish: a token of the new era, or empty
+    // Load: see core/store/items.h. Finish: a token of the new era. Begin: kClears. Or it is empty.
+    Bytes items{};
 };
+// Deletes the keys of a group that an earlier Begin has closed, unless a Load has taken effect.
+inline constexpr std::string_view kClears = "clear";
 inline constexpr size_t kLoadItemsMax = 8192, kLabelBytesMax = 128;
 
 // The value of a kv::Command of Op::Restore.

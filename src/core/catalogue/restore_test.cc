@@ -78,6 +78,16 @@ TEST_F(RestoreTest, CancelBeforeTheFirstLoadDeletesNothing) {
     EXPECT_FALSE(boundary.restoring);
 }
 
+TEST_F(RestoreTest, OnlyItsOwnRestoreClearsAGroupAndOnlyBeforeTheFirstLoad) {
+    const Bytes clears = Bytes::literal(kClears);
+    EXPECT_TRUE(take({What::Begin, "b", 0, clears}).empty());
+    EXPECT_FALSE(take({What::Begin, "a", 0, clears}).empty());
+    take({What::Load, "a", 0, set});
+    EXPECT_TRUE(take({What::Begin, "a", 0, clears}).empty());
+    boundary = {};
+    EXPECT_TRUE(take({What::Begin, "a", 0, clears}).empty());
+}
+
 TEST_F(RestoreTest, OnlyTheFirstLoadDeletesTheResultsOfRequests) {
     EXPECT_EQ(take({What::Load, "a", 0, set}).at(0), results_deleted);
     EXPECT_EQ(take({What::Load, "a", 1, member}).size(), 1u);

@@ -19,6 +19,7 @@
 #include "tool/restore/moment.h"
 #include "tool/restore/pause.h"
 #include "tool/restore/restore.h"
+#include "tool/restore/traces.h"
 #include "tool/sql/revive.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/json/writer.h"
@@ -120,7 +121,7 @@ private:
             if (target.state || is_sealed(parts_)) continue;
             if (part.has_ring())
                 add_for_unit(part.name, not_new(part));
-            else if (TRY(cluster_.has_keys(target.group)))
+            else if (TRY(holding_of(cluster_, *part.live, target.group)) == Holding::Data)
                 add_for_unit(part.name, not_empty(part));
         }
         return {};
@@ -130,7 +131,7 @@ private:
         if (!live.serves()) return false;
         if (live.settings.is_ring()) return true;
         for (const LiveGroup& group : live.groups)
-            if (TRY(cluster_.has_keys(group))) return true;
+            if (TRY(holding_of(cluster_, live, group)) == Holding::Data) return true;
         return false;
     }
 

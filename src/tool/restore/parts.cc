@@ -88,12 +88,11 @@ Result<std::vector<Part>> parts_of(const ItemSource& source, const RestoreOption
 // The error does not advise deleting data, since the operator may only want one old item back.
 std::unexpected<Error> in_use(std::string_view keyspace) {
     if (kv::facet_of(keyspace) == kv::Facet::ZooKeeper)
-        return fail(
-            Errc::Conflict,
-            "keyspace @zookeeper is in use, and a restore overwrites nothing. Any client of "
-            "the ZooKeeper port creates it. If asterias zookeeper show lists nothing that "
-            "you need, restart the nodes with --zookeeper-port 0, run asterias keyspace "
-            "drop --force @zookeeper, and restore again");
+        return fail(Errc::Conflict,
+                    "keyspace @zookeeper is in use, and a restore overwrites nothing. Clients have "
+                    "written znodes. If asterias zookeeper show lists nothing that "
+                    "you need, restart the nodes with --zookeeper-port 0, run asterias keyspace "
+                    "drop --force @zookeeper, and restore again");
     return fail(
         Errc::Conflict,
         fmt::format("keyspace {} is in use, and a restore overwrites nothing. Restore into a "

@@ -13,6 +13,7 @@
 #include "facet/etcd/head.h"
 #include "facet/topic/store.h"
 #include "facet/zookeeper/head.h"
+#include "tool/restore/traces.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app {
@@ -218,7 +219,10 @@ private:
         for (Target& target : part.targets) {
             TRY(step(part, target, What::Begin));
             if (target.state.label != part.label) return taken(part, target);
-            if (target.state.position > 0 || !TRY(cluster_.has_keys(target.group))) continue;
+            if (target.state.position > 0) continue;
+            if (TRY(holding_of(cluster_, *part.live, target.group)) == Holding::Traces)
+                TRY(step(part, target, What::Begin, Bytes::literal(catalogue::kClears)));
+            if (!TRY(cluster_.has_keys(target.group))) continue;
             // A client wrote first. If another run of this restore wrote, Finish does nothing.
             TRY(step(part, target, What::Finish));
             if (!target.state) return reopen(part);
