@@ -234,14 +234,18 @@ groups:
   - name: asterias-messages
     rules:
       - alert: AsteriasQueueBacklog
-        expr: max by (job, queue) (asterias_queue_oldest_seconds) > 900
+        expr: >-
+          max by (job, queue) (asterias_queue_oldest_seconds) > 900
+          unless on (job, queue) asterias_queue_is_delay == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A message in {{ $labels.queue }} has waited {{ $value | humanizeDuration }}."
           description: Start more consumers, or inspect the messages with asterias queue peek.
       - alert: AsteriasQueueDeadLetters
-        expr: max by (job, queue) (delta(asterias_queue_dead_total[10m])) > 0
+        expr: >-
+          max by (job, queue) (delta(asterias_queue_dead_total[10m])) > 0
+          unless on (job, queue) asterias_queue_is_delay == 1
         labels: {severity: info}
         annotations:
           summary: "Messages of the queue {{ $labels.queue }} became dead letters."
@@ -252,7 +256,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: AMQP publishers are blocked, because a disk or the quota of queues is full.
-          description: Run asterias why. Consume or purge the longest queues.
+          description: Run asterias why. Start consumers for the longest queues, or make room.
       # resets() counts the times that the lag fell.
       - alert: AsteriasConsumerGroupFallsBehind
         expr: >-

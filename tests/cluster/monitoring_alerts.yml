@@ -108,6 +108,10 @@ tests:
         values: 60x20 1000x20
       - series: asterias_queue_dead_total{job="queue-dead-letters",queue="q"}
         values: 3x20 4+1x20
+      - {series: 'asterias_queue_oldest_seconds{job="delay",queue="q"}', values: 60x20 1000x20}
+      - {series: 'asterias_queue_dead_total{job="delay",queue="q"}', values: 3x20 4+1x20}
+      - {series: 'asterias_queue_is_delay{job="delay",queue="q"}', values: 1x41}
+      - {series: 'asterias_queue_is_delay{job="queue-backlog",queue="q"}', values: 0x41}
       - {series: 'asterias_amqp_blocked_connections{job="publishers-blocked"}', values: 0x20 1x20}
       - series: asterias_topic_group_lag{job="group-falls-behind",topic="t",group="g"}
         values: 0+9x8 0x11 9+9x20

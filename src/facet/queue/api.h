@@ -197,8 +197,9 @@ struct QueueRow {
     int64_t oldest_ms = 0;
     uint64_t consumers = 0, put = 0, delivered = 0, acked = 0, dead = 0, dropped = 0, unrouted = 0;
     bool full = false, has_dead_letters = false;
+    kv::IfSet<bool> is_delay{};
     REPLY_FIELDS(name, ready, delayed, unacked, bytes, oldest_ms, consumers, put, delivered, acked,
-                 dead, dropped, unrouted, full, has_dead_letters)
+                 dead, dropped, unrouted, full, has_dead_letters, is_delay)
 };
 
 // A limit is empty if the queue has none.

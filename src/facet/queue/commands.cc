@@ -54,23 +54,37 @@ bool has_dead_letters(Store& store, const Queue& queue) {
     return !deaths.empty() && deaths.front().queue.view() != Name::of(queue.definition.name).local;
 }
 
+// Whether its messages are meant to expire into another queue, as Celery's delayed tasks are. A
+// queue whose consumers have failed differs in that it has had messages acknowledged.
+bool is_delay(Store& store, const Queue& queue) {
+    const Settings& settings = queue.settings();
+    const State& state = queue.state;
+    if (settings.dead_letters <= DeadLetters::Beside || state.consumers + state.acked > 0)
+        return false;
+    if (settings.max_age_ms != kNone) return true;
+    if (state.ready == 0) return state.dead > 0 && state.delivered == 0;
+    return Front(store, queue).peek().expires_ms != 0;
+}
+
 api::QueueRow figures_of(Store& store, const Queue& queue) {
     const State& state = queue.state;
-    return {.name = queue.definition.name,
-            .ready = state.ready,
-            .delayed = state.delayed,
-            .unacked = state.unacked,
-            .bytes = state.bytes,
-            .oldest_ms = oldest_age_ms(store, queue),
-            .consumers = state.consumers,
-            .put = state.put,
-            .delivered = state.delivered,
-            .acked = state.acked,
-            .dead = state.dead,
-            .dropped = state.dropped,
-            .unrouted = state.unrouted,
-            .full = is_full(queue),
-            .has_dead_letters = has_dead_letters(store, queue)};
+    api::QueueRow row{.name = queue.definition.name,
+                      .ready = state.ready,
+                      .delayed = state.delayed,
+                      .unacked = state.unacked,
+                      .bytes = state.bytes,
+                      .oldest_ms = oldest_age_ms(store, queue),
+                      .consumers = state.consumers,
+                      .put = state.put,
+                      .delivered = state.delivered,
+                      .acked = state.acked,
+                      .dead = state.dead,
+                      .dropped = state.dropped,
+                      .unrouted = state.unrouted,
+                      .full = is_full(queue),
+                      .has_dead_letters = has_dead_letters(store, queue)};
+    if (is_delay(store, queue)) row.is_delay = true;
+    return row;
 }
 
 void add_dead_letters(api::QueueDetails& details, const Queue& queue) {

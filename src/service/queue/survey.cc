@@ -34,6 +34,8 @@ constexpr QueueColumn kQueueColumns[] = {
     {&QueueFigures::acked, "acked_total", "Messages that were acknowledged."},
     {&QueueFigures::dead, "dead_total", "Messages that became dead letters."},
     {&QueueFigures::dropped, "dropped_total", "Messages that were dropped."},
+    {&QueueFigures::is_delay, "is_delay",
+     "1 if messages only wait here to expire into another queue."},
 };
 
 QueueFigures figures_in(const kv::Reply& reply) {
@@ -51,7 +53,8 @@ QueueFigures figures_in(const kv::Reply& reply) {
             .dropped = row.dropped,
             .full = row.full,
             .has_dead_letters = row.has_dead_letters,
-            .unrouted = row.unrouted};
+            .unrouted = row.unrouted,
+            .is_delay = row.is_delay.has_value()};
 }
 
 // Returns a text such as "queue 'a' (7 messages), queue 'b' (1 message)", longest queue first.
@@ -175,15 +178,17 @@ std::vector<Finding> judge_queues(const std::vector<QueueFigures>& queues) {
         "to that exchange.",
         [](const QueueFigures& one) { return one.unrouted != 0; });
     say(FindingCode::DeadLettersWaiting, "dead letters wait in ",
-        "Run asterias queue peek NAME to see why. Send them back with asterias queue retry NAME, "
-        "or delete them with asterias queue purge NAME.",
-        [](const QueueFigures& one) { return one.has_dead_letters && one.consumers == 0; });
+        "Run asterias queue peek NAME to see why. If they have only passed a delay, start the "
+        "consumers. If they have failed, send them back with asterias queue retry NAME.",
+        [](const QueueFigures& one) {
+            return one.has_dead_letters && one.consumers == 0 && !one.is_delay;
+        });
     say(FindingCode::QueueUnconsumed,
         "messages have waited for over 15 minutes without a consumer in ",
-        "Start the consumers. If the queue is no longer needed, run asterias queue delete NAME.",
+        "Start the consumers. asterias queue peek NAME shows the messages.",
         [](const QueueFigures& one) {
             return one.oldest_ms > kOldBacklogMs && one.consumers == 0 && one.unacked == 0 &&
-                   !one.has_dead_letters;
+                   !one.has_dead_letters && !one.is_delay;
         });
     return found;
 }

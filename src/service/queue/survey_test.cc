@@ -16,6 +16,9 @@ TEST(QueueFindings, AnOldBacklogIsReportedOnlyIfNoClientWorksOnIt) {
     jobs.unacked = 1;
     EXPECT_TRUE(judge_queues({jobs}).empty());
     jobs.unacked = 0;
+    jobs.is_delay = 1;
+    EXPECT_TRUE(judge_queues({jobs}).empty());
+    jobs.is_delay = 0;
     jobs.consumers = 1;
     EXPECT_TRUE(judge_queues({jobs}).empty());
 }

@@ -115,9 +115,9 @@ std::vector<Finding> findings_of(const admin::Site& site) {
         all.emplace_back(FindingCode::SitesMayBothWrite, "both sites are primaries",
                          "Keep clients away from one site, and run asterias site remove at both");
     else if (is_primary && site.peer->phase == word_of(Phase::Fenced))
-        all.emplace_back(FindingCode::StandbyCopying,
-                         "the old primary does not follow this site yet",
-                         "Run asterias site follow --discard there");
+        all.emplace_back(
+            FindingCode::StandbyCopying, "the old primary does not follow this site yet",
+            "It may have writes that this site lacks. Save what you need from it, and then run asterias site follow --discard there");
     else if (!is_primary && site.peer->phase == site.phase && site.waits_for)
         all.emplace_back(
             FindingCode::StandbyDiverged,

@@ -83,10 +83,10 @@ uint64_t digest_of(const records::Record& record) {
 }
 
 std::unexpected<Error> other_history(const Partition& partition, const std::string& sign) {
-    return fail(Errc::Conflict,
-                name_of(partition) + " " + sign +
-                    ". Kafka has lost records, or the topic was created again. Delete the topic "
-                    "in the cluster with asterias topic delete, and run the import again");
+    return fail(
+        Errc::Conflict,
+        name_of(partition) + " " + sign +
+            ". Kafka has lost records, or the topic was created again. The cluster may have the only copy of the earlier records, so save what you need with asterias topic read. Then run asterias topic delete, and the import again");
 }
 
 // librdkafka does not reveal the codec of a batch, so only a topic's own codec can be kept.

@@ -7,6 +7,7 @@ import subprocess
 
 import pika
 import pytest
+from _amqp import await_depth, confirming, connect
 from _cluster import fetch
 from _http import Http
 from _locks import LONG, surely
@@ -109,6 +110,31 @@ def test_an_exchange_routes_and_lists_come_in_pages(node):
 
 
 @pytest.mark.cluster(nodes=1)
+@pytest.mark.cluster(nodes=1, amqp=True)
+def test_a_message_on_its_way_through_delays_is_no_dead_letter_to_report(cluster):
+    (node,) = cluster.nodes
+    with connect(node.amqp) as connection:
+        channel = confirming(connection)
+        for name, following in ("first", "second"), ("second", "tasks"), ("work", "failed"):
+            onward = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": following}
+            delay = {"x-message-ttl": 600_000} if name == "second" else {}
+            channel.queue_declare(name, durable=True, arguments=onward | delay)
+        channel.queue_declare("failed", durable=True)
+        channel.basic_publish("", "work", b"fails")
+        channel.basic_reject(channel.basic_get("work")[0].delivery_tag, requeue=False)
+        channel.basic_publish("", "first", b"later", pika.BasicProperties(expiration="1"))
+        for name in "second", "failed":
+            await_depth(channel, name, 1)
+
+    def findings():
+        return [one for one in get(node, "why").ok()["findings"] if "queue 'failed'" in one["what"]]
+
+    (finding,) = poll(findings, PATIENCE, "the real dead letter")
+    assert "second" not in finding["what"] and "purge" not in finding["next"]
+    page = fetch(node.http, "/metrics/queues")
+    assert re.findall(r'_is_delay{queue="(.*)"} 1', page) == ["first", "second"]
+
+
 def test_operators_see_each_queue_and_its_troubles(cluster):
     node = cluster.nodes[0]
 

@@ -346,8 +346,9 @@ void FeedPump::start() {
         if (row.ready + row.delayed + row.unacked != 1)
             return pause(
                 "is stalled, because its cursor is not the only message in the queue " + cursors_,
-                "Run asterias queue delete " + cursors_ +
-                    ". The feed then starts again, without the changes in between.");
+                "Run asterias queue peek " + cursors_ +
+                    ", and save the messages that you need. Then run asterias queue delete " +
+                    cursors_ + ". The feed then starts again, without the changes in between.");
         api::QueueTake take = take_command();
         take.wait = kCursorWait;
         await(take, [this](const kv::Reply& messages) {

@@ -187,8 +187,7 @@ private:
                 " has keys, but clients of this node cannot select it, because the setting "
                 "databases is " +
                 std::to_string(scene_.databases),
-            "Restart this node with --databases " + std::to_string(needed) +
-                " or more. If the keys are not needed, delete them then with FLUSHDB.");
+            "Restart this node with --databases " + std::to_string(needed) + " or more.");
     }
     static std::string millis(Duration d) { return std::to_string(d / milliseconds(1)) + " ms"; }
     void say(GroupId group, FindingCode code, std::string what, std::string next) {

@@ -271,7 +271,7 @@ std::string ring_obstacle(const catalogue::Catalogue& catalogue, const Keyspace&
     }
     if (!awaited.empty())
         return "the ring of " + k.name + " waits for " + named_nodes(awaited) +
-               ". Start each of these nodes, or run asterias node remove " +
+               ". Start each of these nodes. If one is gone for good, run asterias node remove " +
                to_string(awaited.front());
     if (given_up.empty() || given_up.size() + lost < k.ring.owners) return {};
     return "some keys of " + k.name + " have their only replicas on " + named_nodes(given_up) +
