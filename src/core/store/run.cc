@@ -59,7 +59,8 @@ bool Run::is_released() const {
 }
 
 void Run::finish(Reply& reply) {
-    if (context.level < kNewestLevel && !is_released()) {
+    constexpr Level kLevelOfAllTypes = std::ranges::max(kTypeRows, {}, &TypeRow::level).level;
+    if (context.level < kLevelOfAllTypes && !is_released()) {
         reply = Reply::error(kNotReleased);
         writes.clear();
     }
