@@ -2,6 +2,7 @@
 afterwards that no acknowledged number is lost."""
 import contextlib
 import itertools
+import random
 import threading
 
 import _amqp
@@ -17,9 +18,10 @@ from _cluster import fetch_json
 from _kafka import read_all, servers
 from _locks import surely
 from _tap import PATIENCE, Failure, poll
+from _zookeeper import Client, connect
 
 PAUSE = 0.02  # between two writes, so that a small machine can serve all ports
-PORTS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3")
+PORTS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", "zookeeper")
 
 
 class Etcd:
@@ -120,6 +122,64 @@ class Files:
         return [n for n in numbers if _s3.content(client, "load", str(n)) == self.body(n)]
 
 
+class LargeFiles:
+    """Files in fragments, by turns with each code. Each write also replaces a file, so that
+    fragments are freed, and reads an earlier file, whose bytes must be right."""
+
+    CODES = {"copied": "copies", "coded": "2+1"}
+    pause = 0.3
+
+    def __init__(self):
+        self.misread = []
+
+    def place(self, number):
+        return list(self.CODES)[number % 2], str(number)
+
+    def body(self, number):
+        return random.Random(number).randbytes(300_000 + (number % 5 == 0) * 2 * _s3.MIB)
+
+    def is_right(self, client, number):
+        return _s3.content(client, *self.place(number)) == self.body(number)
+
+    @contextlib.contextmanager
+    def writer(self, node):
+        def write(number):
+            bucket, key = self.place(number)
+            for name in "replaced", key:
+                client.put_object(Bucket=bucket, Key=name, Body=self.body(number))
+            earlier = random.choice([number, *self.acknowledged])
+            with contextlib.suppress(client.exceptions.NoSuchKey):
+                if self.is_right(client, earlier):
+                    return
+            self.misread.append(earlier)
+
+        client = _s3.client(node, attempts=1)
+        yield write
+
+    def stored(self, node):
+        assert self.misread == []
+        asterias(node, "verify", "@files")
+        client = _s3.client(node)
+        return [number for number in self.acknowledged if self.is_right(client, number)]
+
+
+class Znodes:
+    @contextlib.contextmanager
+    def writer(self, node):
+        def write(number):
+            assert client.create(f"/{number}") == [b"/%d" % number]
+
+        with Client(node.zookeeper) as client:
+            yield write
+
+    def stored(self, node):
+        with connect(node.zookeeper) as client:
+            stats = {n: client.ask("exists", f"/{n}", False) for n in self.acknowledged}
+        zxids = {n: stat[0].czxid for n, stat in stats.items() if isinstance(stat, list)}
+        assert list(zxids.values()) == sorted(set(zxids.values())), "zxids only rise"
+        return list(zxids)
+
+
 class Merged:
     """Hashes with a deadline, in the mode ap."""
 
@@ -157,7 +217,8 @@ class DoorLoad:
     def __init__(self, cluster):
         """Requires: the nodes have opened the PORTS."""
         self.nodes, self.ending = list(cluster.nodes), threading.Event()
-        self.doors = [door() for door in (Etcd, Queues, Devices, Topics, Files, Merged, Services)]
+        kinds = Etcd, Queues, Devices, Topics, Files, LargeFiles, Znodes, Merged, Services
+        self.doors = [door() for door in kinds]
         self.threads = [
             threading.Thread(target=self.write, args=(door,), daemon=True) for door in self.doors
         ]
@@ -165,6 +226,9 @@ class DoorLoad:
         asterias(first, "keyspace", "create", "merged", "--mode", "ap")
         asterias(first, "topic", "create", "load", "--partitions", 2)
         _s3.make_bucket(_s3.client(first), "load")
+        for bucket, code in LargeFiles.CODES.items():
+            _s3.make_bucket(_s3.client(first), bucket)
+            asterias(first, "storage", "set", bucket, code)
         for node in self.nodes:
             asterias(first, "service", "register", "web", "%s:%d" % node.http)
         asterias(first, "route", "add", "web", "--service", "web")
@@ -178,7 +242,7 @@ class DoorLoad:
             try:
                 with door.writer(node) as write:
                     for number in itertools.islice(numbers, 50):
-                        if self.ending.wait(PAUSE):
+                        if self.ending.wait(getattr(door, "pause", PAUSE)):
                             return
                         write(number)
                         door.acknowledged.append(number)

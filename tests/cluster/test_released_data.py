@@ -1,4 +1,4 @@
-"""The directories and the backups of ea56268 and c1d508a have the content of every facet."""
+"""The directories and the backups of the releases since ea56268 have every facet."""
 import json
 import pathlib
 import random
@@ -15,11 +15,12 @@ from _locks import fields, surely
 from _released import FOLDER, Released, unpack_backups
 from _resp import send
 from _tap import PATIENCE, poll
+from _zookeeper import NO_AUTH, connect, digest_of
 from botocore.exceptions import ClientError
 from paho.mqtt import subscribe
 
-CLUSTERS = {"ea56268": "facets", "c1d508a": "packs"}
-DOORS = ("etcd", "amqp", "mqtt", "kafka", "s3")
+CLUSTERS = {"ea56268": "facets", "c1d508a": "packs", "1b96004": "regions"}
+DOORS = ("etcd", "amqp", "mqtt", "kafka", "s3", "zookeeper")
 
 
 def noise(size):
@@ -47,7 +48,7 @@ def move_to_packs(cluster):
 @pytest.fixture(params=["directories", "finalized", "backup"])
 def node(request, release, start_cluster, tmp_path, monkeypatch):
     archive = FOLDER / f"{release}.tar.xz"
-    if release == "c1d508a":
+    if release != "ea56268":
         with tarfile.open(archive) as tar:
             tar.extract(next(m for m in tar if m.name == "master.keys"), tmp_path)
         monkeypatch.setenv("ASTERIAS_MASTER_KEY_FILE", str(tmp_path / "master.keys"))
@@ -95,10 +96,33 @@ def expect_the_additions_of_c1d508a(node):
         s3.delete_object(Bucket="vault", Key="locked", VersionId=ids("locked")[0])
 
 
+def expect_the_additions_of_1b96004(node):
+    with connect(node.zookeeper) as client:
+        data, stat = client.ask("get", "/tree/ä", False)
+        assert data == noise(900_000)
+        assert client.create("/tree/job-", mode=2) == [b"/tree/job-0000000005"]
+        assert stat.mzxid < client.zxid == int(float(client.zxid))
+        assert client.ask("get", "/tree/guarded", False) == NO_AUTH
+        client.ask("auth", 0, "digest", login := "ann:only for this test")
+        acl, _ = client.ask("get_acl", "/tree/guarded")
+        assert acl == [[31, b"digest", digest_of(login).encode()]]
+    assert fields(surely(node, "HGETALL", "patched")) == {
+        f"field{number}": b"%40d" % number for number in range(60)
+    }
+    s3 = _s3.client(node)
+    for bucket in "copied", "coded":
+        assert _s3.content(s3, bucket, "large") == noise(9 * _s3.MIB + 300_000)
+        assert _s3.content(s3, bucket, "remainder") == noise(2 * _s3.MIB + 17)
+    assert _s3.content(s3, "coded", "sealed") == noise(_s3.MIB)
+    assert "2+1" in asterias(node, "storage", "status")
+
+
 @pytest.mark.parametrize("release", CLUSTERS)
 def test_the_content_of_every_facet_is_there(node, release):
-    if release == "c1d508a":
+    if release != "ea56268":
         expect_the_additions_of_c1d508a(node)
+    if release == "1b96004":
+        expect_the_additions_of_1b96004(node)
     for mode in "ap", "sync", "async":
         assert surely(node, "GET", f"{mode}:count") == b"41"
         assert sorted(surely(node, "SMEMBERS", f"{mode}:set")) == [b"a", b"b"]

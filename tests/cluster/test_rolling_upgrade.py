@@ -9,6 +9,7 @@ from _cli import REFUSED
 from _cluster import ASTERIAS, PATIENT, Cluster, fetch_json, last_lines
 from _damage import flip
 from _door_load import PORTS, DoorLoad
+from _fragments import fragments
 from _load import History, Load, judge, read_all
 from _locks import surely
 from _packs import hand_over, place_of, stop, upload
@@ -178,6 +179,7 @@ def test_nodes_change_their_program_one_at_a_time(start_cluster, earlier_program
     roll(ASTERIAS, nodes[::-1])
     assert cluster.levels(first)["level"] == level
     cluster.under_load(finalize)
+    assert all(fragments(node.data) for node in nodes)
     if has_new_level:
         no_way_back(cluster)
     read_all(nodes, cluster.history, cluster.keys, 0)
@@ -195,7 +197,6 @@ def test_packs_are_repaired_and_caught_up_during_an_upgrade(start_cluster, earli
     for node in cluster.nodes:
         node.program = earlier_program
     first, second, third = start_cluster(cluster).nodes
-    surely(first, "FILE.CREATE", "b")  # the last release keeps all files in packs
     files = {"0": upload(first, "0", 8)}
 
     def return_damaged(node, other, program):
@@ -214,6 +215,5 @@ def test_packs_are_repaired_and_caught_up_during_an_upgrade(start_cluster, earli
     for node in second, third:
         return_damaged(node, first, ASTERIAS)
     assert done("upgrade", "finalize", *http(cluster))["finalized"]
-    done("storage", "set", "b", "log", *http(cluster))
     return_damaged(first, second, ASTERIAS)
     assert first.metric("asterias_repair_values_total") == 1

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from _cluster import ROOT
 
-EARLIER_RELEASE = "c1d508a"
+EARLIER_RELEASE = "1b96004"
 OPTIONS: dict[str, dict[str, Any]] = {
     "seconds": {"type": float, "help": "how long a load runs, instead of its default"},
     "rate": {"type": int, "default": 20_000, "help": "commands offered each second"},
