@@ -302,6 +302,7 @@ private:
         // it.
         for (int i = 0; i < kAuthorityLooks && keyring_.awaits_authority(); ++i)
             co_await port::sleep(shard, kAuthorityPause);
+        co_await node_->catch_up();
         co_await node_->site().check_in();
         if (stopping_) co_return;
         keeper_.emplace(UserKeeper::Parts{runtime_, *node_, guard_, options_,

@@ -131,7 +131,8 @@ void Door::read_rules() {
     parts_.targets.doubt_all();
     if (parts_.sweeper.running())
         refreshing_.start(kRefreshAfter, [this] { parts_.targets.refresh(parts_.now()); });
-    if (sockets_.empty()) return;
+    // A copy that is still being loaded has routes without their instances, and lacks others.
+    if (sockets_.empty() || parts_.has_no_copy()) return;
     const auto texts =
         view.read([](const names::Copy& copy) { return Table::texts_in(copy.directory); });
     parts_.board.note(admin::FindingCode::RouteInvalid, parts_.table.replace(texts, listeners_),

@@ -394,6 +394,7 @@ void Follower::finish(const std::string& error) {
     for (View::Refreshed& done : std::exchange(asked_, {}))
         done(error);
     is_busy_ = false;
+    has_asked_leader_ = true;
     if (!waiting_.empty() || (is_wanted_ && error.empty()))
         want();
     else if (!error.empty() && (group_ || is_wanted_))
@@ -408,7 +409,7 @@ void Follower::set_state(Copy::State state) {
     stale_.set(state != Copy::State::Current);
     if (was == Copy::State::Missing && loaded_ != position_) save({});
     const uint64_t next = copy_.own().directory.next_change();
-    if (was == Copy::State::Current) tell_({next, next, {}, true});
+    if (was != Copy::State::Stale) tell_({next, next, {}, true});
 }
 
 Duration Follower::stale_for() const {

@@ -79,6 +79,7 @@ public:
     void close();
 
     GroupId group() const { return group_; }
+    bool has_asked_leader() const { return has_asked_leader_; }
     // For so long the copy has not been current.
     Duration stale_for() const;
 
@@ -112,7 +113,7 @@ private:
     std::optional<uint64_t> round_began_at_;  // the revision of the store, while all is read again
     std::vector<Entry> leftovers_;
     execute::Evidence evidence_;  // of the last page
-    bool has_begun_ = false, is_closed_ = false;
+    bool has_begun_ = false, has_asked_leader_ = false, is_closed_ = false;
     bool is_busy_ = false, is_wanted_ = false;
     std::vector<View::Refreshed> asked_, waiting_;  // before and since the last request
     Instant stale_since_{};
@@ -128,6 +129,9 @@ public:
     // The returned view may only be used on `shard`.
     View& view(ShardId shard) { return views_[shard.value]; }
     void follow(GroupId group, uint64_t recoveries) { follower_.follow(group, recoveries); }
+    bool is_current() const { return copy_.own().state == Copy::State::Current; }
+    // True once the first attempt to bring the copy up to date has ended, with any result.
+    bool has_asked_leader() const { return follower_.has_asked_leader(); }
     void allow(Networks check_networks, Owners address_owners);
     std::vector<admin::Finding> findings(const catalogue::Catalogue& known) const;
     // The keeper's tasks end within a second of this call.

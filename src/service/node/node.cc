@@ -193,6 +193,20 @@ port::Task<Result<void>> Node::start() {
     co_return Result<void>{};
 }
 
+port::Task<> Node::catch_up() {
+    constexpr Duration kLook = milliseconds(1);
+    const Instant end = access_.now() + ClusterAccess::kAsk;
+    if (const auto recorded = co_await access_.read_record(); recorded && !access_.closing()) {
+        const catalogue::Catalogue& newest = recorded->catalogue;
+        members_[0]->catalogue().offer(newest);
+        co_await access_.pause(ClusterAccess::kAsk, newest.generation - 1);
+    }
+    // A large copy may take longer to load, and is of no use until then.
+    while (!access_.closing() && !names_->is_current() &&
+           (access_.now() < end || !names_->has_asked_leader()))
+        co_await access_.pause(kLook);
+}
+
 port::Task<Result<void>> Node::fit_journals(kv::Level level) {
     const auto dropped = co_await drop_other_journals(shards_[0]->disk(), options_.directory,
                                                       identity().journal_set);

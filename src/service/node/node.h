@@ -108,6 +108,10 @@ public:
     // Runs only the first part of start(), which loads or creates the identity, and returns the
     // cluster's settings. The node may be destroyed afterwards. Errors: as for start().
     port::Task<Result<catalogue::ClusterSettings>> enter();
+    // Call on shard 0, after start() and before any port for clients opens. Fetches the catalogue
+    // and the names, which may have changed while this node was down. If no leader answers within
+    // two seconds, the node goes on with what its disk has.
+    port::Task<> catch_up();
     // Call on shard 0, before waiting for admin requests to finish ahead of close(). Requests that
     // still look for a leader soon fail with Unavailable, and no more are forwarded.
     void give_up_orders();
