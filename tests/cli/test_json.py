@@ -75,6 +75,7 @@ CALLS = [
     (DONE, "topic forget orders mailer", "topic trim orders --to latest", "topic delete orders"),
     (DONE, "file bucket create docs", "file bucket list", "file notify docs/in/ --queue jobs"),
     (DONE, "file public docs/open/", "file policy docs", "file policy docs --delete"),
+    (DONE, "may-stop self --allow-outage"),
     (DONE, "storage set docs copies", "storage status"),
     (DONE, "placement set later --tags ssd --force", "placement list", "placement clear later"),
     (DONE, "file put text docs/a", "file mv docs/a docs/b", "file ls", "file ls docs"),

@@ -11,7 +11,8 @@ def test_openapi_describes_every_operator_route_and_each_one_answers(cluster):
     assert names >= {"status", "why", "node", "nodes", "replica", "keyspace", "upgrade", "config"}
     for name in names:
         assert name == "status" or f"/v1/{name}" in paths
-        assert json.loads(fetch(address, f"/v1/admin/{name}")), name
+        query = "?nodes=1" if name == "may-stop" else ""
+        assert json.loads(fetch(address, f"/v1/admin/{name}{query}")), name
     op = paths["/v1/admin/keyspace"]["post"]["parameters"][0]
     assert op["name"] == "op"
     assert op["schema"]["enum"] == ["create", "drop", "set", "check", "restored"]

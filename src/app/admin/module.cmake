@@ -1,6 +1,6 @@
 module(COLD
        DEPS base wire wire/json wire/admin port core/catalogue core/dial core/feed core/trust
-            core/placement core/site core/users
+            core/placement core/site core/survival core/users
             proto/resp runtime/epoll service/node/identity
             service/backup service/cluster service/site
             client/console client client/tls app/config facet/rights

@@ -1,5 +1,6 @@
 // asterias verify: compares the replicas of keyspaces now, and repairs the faulty ones.
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 
 #include "app/admin/invocation.h"
@@ -16,6 +17,7 @@ using admin::VerifiedKeyspace;
 
 constexpr int kVerifyStartsMax = 4;
 constexpr uint64_t kProgressBytes = 16 * 1024 * 1024;  // between two progress lines
+constexpr Duration kCatchUpTime = seconds(5);  // for replicas that were held for the comparison
 
 AdminReply answer_verify_start(const AdminTarget& target, const Arguments& arguments) {
     node::VerifyOrder order{arguments.text("keyspace"), arguments.flag("report_only")};
@@ -28,6 +30,14 @@ AdminReply answer_verify_cancel(const AdminTarget& target, const Arguments&) {
     co_return json::Object().add("cancelled", target.cluster.repairs().verifier().cancel());
 }
 
+// Returns an empty text if the verification is of all keyspaces.
+std::string keyspace_asked_for(const Verification& seen) {
+    if (seen.keyspaces.empty()) return {};
+    const std::string& first = seen.keyspaces.front().keyspace;
+    if (first == "system" && seen.keyspaces.size() > 1) return {};
+    return first.substr(0, first.find('~'));
+}
+
 AdminReply answer_verify_progress(const AdminTarget& target, const Arguments& arguments) {
     const auto id = CO_TRY(arguments.number("id"));
     Verification seen = co_await target.cluster.repairs().verifier().progress(id);
@@ -36,7 +46,12 @@ AdminReply answer_verify_progress(const AdminTarget& target, const Arguments& ar
         if (k.keyspace == "@files" && k.state == VerifiedKeyspace::kFaulty && k.faulty.empty() &&
             !edge::sees_all_state(*target.viewer))
             k.what = "the details are only for a user who may read all files";
-    co_return to_json(seen);
+    if (!seen.done) co_return to_json(seen);
+    // Equal replicas prove nothing about a missing one, or about the data outside the groups.
+    const node::Assessor::Question question{.keyspace = keyspace_asked_for(seen),
+                                            .patience = node::Assessor::kShortPatience};
+    const survival::Picture picture = co_await target.cluster.assessor().assess(question);
+    co_return to_json(seen).add("survival", to_json(survival::judge(picture)));
 }
 
 std::string amount_of(const VerifiedKeyspace& k) {
@@ -106,9 +121,21 @@ private:
         for (const VerifiedKeyspace& k : seen.keyspaces)
             show(k);
         if (!seen.done) return std::nullopt;
-        if (call_.caller.json) print_json(to_json(seen));
-        return std::ranges::all_of(seen.keyspaces, &VerifiedKeyspace::is_well) ? kDone
-                                                                               : kCheckFailed;
+        const bool are_equal = std::ranges::all_of(seen.keyspaces, &VerifiedKeyspace::is_well);
+        const json::Value* told = reply.find("survival");  // version 0.4.0 does not tell
+        const auto survival = told ? admin::from_json<admin::Survival>(*told) : admin::Survival();
+        const bool survives = !told || survival.as_promised;
+        const auto now = std::chrono::steady_clock::now();
+        if (!done_at_) done_at_ = now;
+        if (are_equal && !survives && now < *done_at_ + kCatchUpTime) return std::nullopt;
+        if (call_.caller.json) {
+            print_json(told ? to_json(seen).add("survival", to_json(survival)) : to_json(seen));
+        } else if (told) {
+            for (const std::string& shortfall : survival.reduced)
+                std::printf("less safe than promised: %s\n", shortfall.c_str());
+            std::puts(survival.summary.c_str());
+        }
+        return are_equal && survives ? kDone : kCheckFailed;
     }
 
     void show(const VerifiedKeyspace& k) {
@@ -129,6 +156,7 @@ private:
     Invocation& call_;
     std::string runs_at_ = call_.address().describe();
     std::map<std::string, VerifiedKeyspace> shown_;
+    std::optional<std::chrono::steady_clock::time_point> done_at_;
 };
 
 int run_verify(Invocation& call) { return VerifyRun(call).run(); }
@@ -159,29 +187,31 @@ AdminCommand verify_command() {
          .help = "Follow the verification with this ID instead of starting a new one"});
     to_follow.push_back(timeout_parameter(
         "0", "Seconds to wait, or 0 for no limit; the verification continues after that"));
-    return {.name = "verify",
-            .help = "Compare the replicas of keyspaces now, and rebuild faulty replicas",
-            .footer =
-                "A replica is rebuilt only if a majority of the replicas is healthy and equal.\n"
-                "Exit code 0 if all replicas are equal in the end. Exit code 4 if a replica is "
-                "still\n"
-                "faulty or could not be compared, or if a file lacks chunks.\n"
-                "Example: asterias verify orders --report-only",
-            .operations = {{.parameters = std::move(to_follow),
-                            .handler = answer_verify_progress,
-                            .run = run_verify},
-                           {.name = "start",
-                            .help = "Start a verification, and do not wait for it",
-                            .footer = "Example: asterias verify start orders",
-                            .changes = true,
-                            .parameters = verify_parameters(false),
-                            .handler = answer_verify_start,
-                            .print = print_verify_start},
-                           {.name = "cancel",
-                            .help = "Cancel the verifications that a node runs; repairs continue",
-                            .footer = "Example: asterias verify cancel",
-                            .changes = true,
-                            .handler = answer_verify_cancel}}};
+    return {
+        .name = "verify",
+        .help = "Compare the replicas of keyspaces now, and rebuild faulty replicas",
+        .footer =
+            "A replica is rebuilt only if a majority of the replicas is healthy and equal.\n"
+            "Exit code 0 if all replicas are equal in the end. Exit code 4 if a replica is "
+            "still\n"
+            "faulty or could not be compared, if a file lacks chunks, or unless the data is known\n"
+            "to survive as many failures as it should.\n"
+            "Example: asterias verify orders --report-only",
+        .operations = {{.parameters = std::move(to_follow),
+                        .handler = answer_verify_progress,
+                        .run = run_verify},
+                       {.name = "start",
+                        .help = "Start a verification, and do not wait for it",
+                        .footer = "Example: asterias verify start orders",
+                        .changes = true,
+                        .parameters = verify_parameters(false),
+                        .handler = answer_verify_start,
+                        .print = print_verify_start},
+                       {.name = "cancel",
+                        .help = "Cancel the verifications that a node runs; repairs continue",
+                        .footer = "Example: asterias verify cancel",
+                        .changes = true,
+                        .handler = answer_verify_cancel}}};
 }
 
 }  // namespace asterias::app

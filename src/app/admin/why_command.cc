@@ -61,6 +61,10 @@ void print_diagnosis(const json::Value& reply, const Arguments&) {
             std::printf("    manual: file://%s/reference/findings.html#%s\n", manual->c_str(),
                         f.code.c_str());
     }
+    if (diagnosis.survival) std::puts(diagnosis.survival->summary.c_str());
+    if (diagnosis.unchecked && !diagnosis.unchecked->empty())
+        std::printf("The content of these keyspaces was not checked: %s.\n",
+                    join_text(*diagnosis.unchecked, ", ").c_str());
     if (diagnosis.backups) std::puts(diagnosis.backups->c_str());
     if (!diagnosis.placement) return;
     for (const std::string& sentence : *diagnosis.placement)

@@ -146,8 +146,10 @@ void add_operator_routes(edge_http::Door& door, node::Node& node, const config::
                      .live = [&access] { return checks(node::check_live(access)); },
                      .ready = [&access] { return checks(node::check_ready(access)); },
                      .node_ready =
-                         [&access, catch_up, unapplied = std::move(unapplied)] {
-                             return checks(node::check_node(access, *catch_up), unapplied());
+                         [&access, &assessor = node.cluster().assessor(), catch_up,
+                          unapplied = std::move(unapplied)] {
+                             return checks(node::check_node(access, assessor, *catch_up),
+                                           unapplied());
                          }});
     door.add({"/metrics/why", "GET", Rule::Operator,
               [&node](Request&) { return why_metrics(node.cluster().diagnoser()); }});

@@ -12,6 +12,7 @@
 #include "core/site/limits.def"
 #include "core/site/phase.h"
 #include "core/stream/types.h"
+#include "service/cluster/services.h"
 #include "service/site/driver.h"
 #include "tool/sql/founding.h"
 #include "tool/sql/revive.h"
@@ -226,7 +227,7 @@ std::expected<int, int> promote_site(Invocation& call) {
 }
 
 std::expected<int, int> follow_site(Invocation& call) {
-    if (call.arguments.flag("dry_run")) return run_check(call, {});
+    if (call.arguments.flag("dry_run")) return run_check(call, {"force"});
     if (!call.arguments.flag("discard"))
         return call.caller.fail(kUsage,
                                 "this deletes all data of this site, and copies that of the other "
@@ -256,15 +257,28 @@ Result<site::Driver::Places> places_in(const Arguments& arguments) {
 }
 
 // The references outlive the task.
-port::Task<Result<admin::Plan>> plan_of(site::Driver& driver, const Arguments& arguments) {
-    if (arguments.op() == "follow") co_return co_await driver.check_following();
-    co_return co_await driver.check_promotion(arguments.flag("force"),
-                                              !arguments.flag("allow_missing"));
+port::Task<Result<admin::Plan>> plan_of(const AdminTarget& target, const Arguments& arguments) {
+    const bool force = arguments.flag("force"), promotes = arguments.op() == "promote";
+    if (arguments.op() == "follow") co_return co_await target.site->check_following(force);
+    const bool needs_all = !arguments.flag("allow_missing");
+    admin::Plan plan;
+    if (promotes) plan = CO_TRY(co_await target.site->check_promotion(force, needs_all));
+    // Both steps rely on this site alone. A switch that has begun must be able to end.
+    const site::State state = site::state_of(*target.access.catalogue());
+    const site::Role& role = state.role;
+    const bool begins = promotes ? role.phase == Phase::Following && !role.wants_switch
+                                 : role.phase == Phase::Serving && state.is_paired();
+    if (force || !needs_all || !begins) co_return plan;
+    if (const std::string doubt = co_await target.cluster.assessor().doubt(); !doubt.empty())
+        plan.obstacles.push_back("this site may not have all its data (" + doubt +
+                                 "). Run asterias why, or add " +
+                                 (promotes ? "--allow-missing" : "--force"));
+    co_return plan;
 }
 
 AdminReply check_site(const AdminTarget& target, const Arguments& arguments) {
     const Arguments order = CO_TRY(checked_arguments(arguments, {"promote", "follow"}));
-    co_return json_or_error(co_await plan_of(*target.site, order));
+    co_return json_or_error(co_await plan_of(target, order));
 }
 
 AdminReply answer_site(const AdminTarget& target, const Arguments& arguments) {
@@ -277,8 +291,8 @@ AdminReply answer_site(const AdminTarget& target, const Arguments& arguments) {
         co_return fail(Errc::InvalidArgument, "this deletes all data here, so it needs discard=1");
     const site::Driver::Places places = CO_TRY(places_in(arguments));
     CO_TRY(expect_no_dry_run(arguments));
-    if (op == "follow" || (op == "promote" && !force)) {
-        const admin::Plan plan = CO_TRY(co_await plan_of(driver, arguments));
+    if (op == "follow" || op == "remove" || (op == "promote" && !force)) {
+        const admin::Plan plan = CO_TRY(co_await plan_of(target, arguments));
         CO_TRY(plan.verdict());
     }
     Result<> done;
@@ -377,7 +391,8 @@ std::vector<Operation> pairing_operations() {
          .help = "At the primary: forget the other site",
          .footer = "Example: asterias site remove",
          .changes = true,
-         .parameters = {site_flag("force", "Also if the other site may take writes")},
+         .parameters = {site_flag(
+             "force", "Also if the other site may take writes, or this site lacks data")},
          .handler = answer_site,
          .print = print_site}};
 }
@@ -412,7 +427,8 @@ std::vector<Operation> switching_operations() {
          .footer = "Example: asterias site follow --discard",
          .changes = true,
          .parameters = {site_flag("discard", "Delete the data of this site, and copy it again"),
-                        yes, dry_run_parameter(), timeout_parameter()},
+                        site_flag("force", "Also if the other site lacks some of its data"), yes,
+                        dry_run_parameter(), timeout_parameter()},
          .handler = answer_site,
          .run = run_site_follow},
         check_operation(check_site, {"promote", "follow"}),

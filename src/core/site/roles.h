@@ -28,7 +28,7 @@ enum class Question : uint8_t {
     Slice = 5,
     Moments = 6,
     Release = 7,
-    Fitness = 8,  // no body; the reply is a Fitness. Version 0.3.0 answers with an error
+    Fitness = 8,  // the reply is a Fitness. Version 0.3.0 answers with an error
 };
 
 struct Request {
@@ -74,7 +74,8 @@ struct Fitness {
     uint64_t level = 0;  // the newest that all nodes know, or 0 if one does not answer
     std::vector<std::string> master_keys{};  // the IDs of those that the asked node has
     std::vector<NodeId> absent{};  // nodes that are down, and hold a replica of an `ap` keyspace
-    WIRE_FIELDS(level, master_keys, absent)
+    std::string doubt{};  // why the site may not have all its data, if the request has a body
+    WIRE_FIELDS(level, master_keys, absent, doubt)
 };
 
 // The body of the four calls of the stream. Each uses only its own arguments.

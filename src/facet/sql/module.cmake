@@ -1,1 +1,1 @@
-module(COLD DEPS base wire wire/admin core/catalogue core/placement facet/names)
+module(COLD DEPS base wire wire/admin core/catalogue core/placement core/survival facet/names)

@@ -5,6 +5,7 @@
 #include "core/catalogue/catalogue.h"
 #include "facet/sql/archive.h"
 #include "facet/sql/findings.h"
+#include "facet/sql/spreads.h"
 
 namespace asterias::sql {
 namespace {
@@ -163,6 +164,24 @@ TEST(SqlArchive, NeedsABaseBackupAndAllWalBehindIt) {
         rest[lost].insert(rest[lost].size() - 3, ".partial");
         EXPECT_NE(lack_of_archive(bases, rest, last), "") << wal[lost];
     }
+}
+
+TEST_F(SqlServers, OnlyCopiesThatAreKnownToBeCurrentHoldTheData) {
+    const NodeId one(1), two(2), three(3);
+    std::map<NodeId, uint64_t> up_ms{{one, 60'000}, {two, 60'000}, {three, 60'000}};
+    const auto spreads = [&] { return spreads_of(servers, {}, up_ms, 100'000); };
+    report(2, "standby");
+    report(3, "standby");
+    EXPECT_EQ(spreads().unknown, "a PostgreSQL server has no primary");
+    report(1, "primary", {{"lag_2", "0"}, {"synchronous_2", "1"}, {"lag_3", "4"}});
+    EXPECT_EQ(spreads().all.at(0).holders, (std::vector{one, two, three}));
+    EXPECT_EQ(spreads().all.at(0).to_keep.at(0).nodes, (std::vector{one, two}));
+    report(1, "primary", {{"lag_2", "0"}, {"synchronous_2", "1"}, {"lag_3", "5"}});
+    EXPECT_EQ(spreads().all.at(0).holders, (std::vector{one, two}));
+    // The registry may still have the entry from before a restart.
+    up_ms[two] = 3000;
+    EXPECT_EQ(spreads().all.at(0).holders, std::vector{one});
+    EXPECT_EQ(spreads().all.at(0).behind, (std::vector{two, three}));
 }
 
 }  // namespace

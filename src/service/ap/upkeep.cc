@@ -37,7 +37,10 @@ bool Upkeep::look_again() {
     peers_ = placement_->present();
     std::erase_if(peers_, [this](const RingCopy* p) { return p == own_ || !links_.can_reach(p); });
     turns_.clear();
-    state_.unequal = peers_.size();
+    state_.unequal = state_.peers = peers_.size();
+    std::erase_if(compared_,
+                  [this](GroupId one) { return !is_among(peers_, placement_->find(one)); });
+    state_.uncompared = peers_.size() - compared_.size();
     tombstones_given_ = 0;
     foreign_ = Mask::of([this](size_t at) { return !is_among(placement_->holders(at), own_); });
     deliverable_ = Mask::of([this](size_t at) { return reaches_holders(at); });
@@ -187,6 +190,7 @@ port::Task<> Upkeep::compare_with_next() {
         return is_among(owners, own_) && is_among(owners, peer);
     });
     const auto news = co_await exchange_.compare(own_, peer, shared, Exchange::Way::Both);
+    if (news) state_.uncompared -= compared_.insert(peer->group()).second;
     if (news == 0u)
         state_.unequal -= state_.unequal > 0;
     else

@@ -12,6 +12,8 @@
 // Threading: one shard.
 #pragma once
 
+#include <set>
+
 #include "base/prng.h"
 #include "service/ap/quorums.h"
 
@@ -25,6 +27,8 @@ struct CopyState {
     bool keeps_hints = false;    // it has cells of segments that it does not hold
     std::vector<NodeId> away{};  // copies that it cannot reach
     size_t unequal = 0;          // copies that have not been found equal since the last difference
+    // The copies that it reaches, and those of them that it has not been compared with since.
+    size_t peers = 0, uncompared = 0;
 };
 
 class Upkeep {
@@ -70,8 +74,9 @@ private:
     Prng random_;
     PlacementPtr placement_;
     const RingCopy* own_ = nullptr;
-    Copies peers_;  // the other present copies that can be reached
-    Copies turns_;  // those that are still to be compared in this pass
+    Copies peers_;                // the other present copies that can be reached
+    Copies turns_;                // those that are still to be compared in this pass
+    std::set<GroupId> compared_;  // those of the peers that were, since they can be reached
     Mask foreign_, deliverable_, first_owned_;
     CopyState state_;
     Instant tombstones_due_;

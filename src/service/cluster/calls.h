@@ -31,6 +31,7 @@ inline constexpr std::string_view kClock = "clock";
 inline constexpr std::string_view kLevel = "level";
 inline constexpr std::string_view kReport = "report";
 inline constexpr std::string_view kHoldings = "holdings";
+inline constexpr std::string_view kStatement = "statement";
 inline constexpr std::string_view kLocate = "locate";
 inline constexpr std::string_view kGroups = "groups";
 inline constexpr std::string_view kShares = "shares";

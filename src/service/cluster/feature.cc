@@ -16,6 +16,8 @@ std::string escaped_with_backslash(std::string_view text, std::string_view chara
 
 }  // namespace
 
+port::Task<Spreads> all_in_groups(ClusterAccess&) { co_return Spreads(); }
+
 const Feature* Features::of(std::string_view keyspace) const {
     const auto found = std::ranges::find(all, kv::facet_of(keyspace), &Feature::facet);
     return found == all.end() ? nullptr : &*found;

@@ -14,6 +14,7 @@
 #include "base/metrics.h"
 #include "base/time.h"
 #include "core/store/facet.h"
+#include "core/survival/spread.h"
 #include "port/task.h"
 #include "wire/admin/findings.h"
 
@@ -49,23 +50,16 @@ struct ContentFault {
 // Scrub is the regular check. The others are `asterias verify` with and without --report-only.
 enum class CheckKind : uint8_t { Scrub, Report, Repair };
 
-// Data that lies outside the groups, and needs the same nodes.
-struct Spread {
-    std::string what;               // such as "large files"
-    std::vector<NodeId> holders{};  // the nodes that answer, and are known to have their share
-    uint32_t needed = 1;            // the data is lost if fewer holders remain
-    uint32_t promised = 0;          // the failures of nodes that it should survive
-};
-struct Spreads {
-    std::vector<Spread> all{};
-    std::string unknown{};  // why `all` may be incomplete or outdated, or empty
-};
+using survival::Spread;
+using survival::Spreads;
+// The value of Feature::find_spreads for a feature that keeps all its data in its groups.
+port::Task<Spreads> all_in_groups(ClusterAccess&);
 
-// Only `facet` and `find` are required.
+// Only `facet`, `find` and `find_spreads` are required.
 struct Feature {
     // The main keyspace. `find` is not called while this keyspace exists and has no leader.
     kv::Facet facet;
-    // Returns the findings for `asterias why`. After an error, `why` shows none of this feature.
+    // Returns the findings for `asterias why`. After an error, `why` reports a failed survey.
     port::Task<Result<Findings>> (*find)(ClusterAccess&);
     // If false, a finding that lists no names is shown only to users who may read all names.
     bool has_public_findings = false;
@@ -92,8 +86,9 @@ struct Feature {
     // keyspace needs a further flag unless the text is empty.
     port::Task<Result<std::string>> (*find_locked)(ClusterAccess&) = nullptr;
 
-    // Returns where the data lies that the feature keeps outside its groups.
-    port::Task<Spreads> (*find_spreads)(ClusterAccess&) = nullptr;
+    // Returns where the data lies that the feature keeps outside its groups. It has no default, so
+    // a feature that leaves it out does not compile.
+    std::reference_wrapper<port::Task<Spreads>(ClusterAccess&)> find_spreads;
 
     // The name of a call between nodes (calls.h), and the handler of that call.
     std::string_view call{};

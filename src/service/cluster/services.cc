@@ -33,17 +33,17 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
       clocks_(access, log),
       surveyor_(access, balance_, clocks_.clocks()),
       balancer_(access, surveyor_, balance_, registry, log),
-      roster_(access, surveyor_, balance_, log),
+      roster_(access, assessor_, surveyor_, balance_, log),
       replacer_(access, identity, roster_, log),
       locator_(access, log),
       recoverer_(access, log),
-      replicas_(access, surveyor_, log),
+      replicas_(access, assessor_, surveyor_, log),
       repairs_({access, identity, surveyor_, replicas_, replacer_, balance_}, calls, registry, log),
       usage_(access, surveyor_, balance_),
       sizer_(access, usage_, balance_, log),
       lender_(access, registry),
       keyspaces_(access, replicas_, usage_, log),
-      diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks(), repairs_),
+      diagnoser_(access, assessor_, surveyor_, balancer_, balance_, clocks_.clocks(), repairs_),
       trust_(access, log) {
     add_calls(calls);
     for (const Feature& feature : access.features().all)
@@ -65,6 +65,7 @@ void ClusterServices::add_calls(CallTable& calls) {
               [this](const Bytes& payload) { return answer_at_once(locator_.answer(payload)); });
     calls.add(kGroups, [this](const Bytes&) { return diagnoser_.answer_groups(); });
     calls.add(kWhy, std::bind_front(&Diagnoser::answer, &diagnoser_));
+    calls.add(kStatement, std::bind_front(&Assessor::answer, &assessor_));
     calls.add(kReplica, std::bind_front(&ReplicaChanger::answer, &replicas_));
     calls.add(kSlice, [this](Bytes payload) { return answer_slice(access_, std::move(payload)); });
     calls.add(kShares, std::bind_front(&Lender::answer, &lender_));

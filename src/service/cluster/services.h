@@ -4,6 +4,7 @@
 
 #include "service/cluster/balancer/balancer.h"
 #include "service/cluster/calls.h"
+#include "service/cluster/health/assessor.h"
 #include "service/cluster/health/clocks.h"
 #include "service/cluster/health/diagnosis.h"
 #include "service/cluster/keyspaces/gossip.h"
@@ -39,6 +40,7 @@ public:
     Repairs& repairs() { return repairs_; }
     KeyspaceChanger& keyspaces() { return keyspaces_; }
     Lender& lender() { return lender_; }
+    Assessor& assessor() { return assessor_; }
     Diagnoser& diagnoser() { return diagnoser_; }
     Recoverer& recoverer() { return recoverer_; }
     TrustKeeper& trust() { return trust_; }
@@ -56,6 +58,7 @@ private:
     RingKeeper ring_keeper_{access_, log_};
     CatalogueGossip gossip_;
     ClockWatch clocks_;
+    Assessor assessor_{access_};
     Surveyor surveyor_;
     Balancer balancer_;
     Roster roster_;

@@ -79,6 +79,7 @@ Feature etcd_feature() {
     return {.facet = kv::Facet::Etcd,
             .find = find_etcd_problems,
             .has_public_findings = true,
+            .find_spreads = all_in_groups,
             .call = kEtcdCall,
             .answer = answer_etcd};
 }

@@ -40,6 +40,8 @@ port::Task<Result<Findings>> find_stuck_flows(ClusterAccess& access) {
 
 }  // namespace
 
-Feature flow_feature() { return {.facet = kv::Facet::Flows, .find = find_stuck_flows}; }
+Feature flow_feature() {
+    return {.facet = kv::Facet::Flows, .find = find_stuck_flows, .find_spreads = all_in_groups};
+}
 
 }  // namespace asterias::node

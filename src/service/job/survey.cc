@@ -35,6 +35,8 @@ port::Task<Result<Findings>> find_failing_jobs(ClusterAccess& access) {
 
 }  // namespace
 
-Feature job_feature() { return {.facet = kv::Facet::Jobs, .find = find_failing_jobs}; }
+Feature job_feature() {
+    return {.facet = kv::Facet::Jobs, .find = find_failing_jobs, .find_spreads = all_in_groups};
+}
 
 }  // namespace asterias::node

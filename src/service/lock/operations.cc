@@ -96,6 +96,8 @@ port::Task<Result<uint64_t>> begin_era(ClusterAccess& access) {
     co_return era_of(next);
 }
 
-Feature lock_feature() { return {.facet = kv::Facet::Locks, .find = find_stuck_locks}; }
+Feature lock_feature() {
+    return {.facet = kv::Facet::Locks, .find = find_stuck_locks, .find_spreads = all_in_groups};
+}
 
 }  // namespace asterias::node

@@ -96,6 +96,8 @@ port::Task<Result<bool>> change_mqtt_bridge(ClusterAccess& access, mqtt::BridgeC
     co_return reply.integer != 0;
 }
 
-Feature mqtt_feature() { return {.facet = kv::Facet::Mqtt, .find = find_mqtt_problems}; }
+Feature mqtt_feature() {
+    return {.facet = kv::Facet::Mqtt, .find = find_mqtt_problems, .find_spreads = all_in_groups};
+}
 
 }  // namespace asterias::node

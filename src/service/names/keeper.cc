@@ -561,6 +561,8 @@ port::Task<Result<Findings>> measure_names(ClusterAccess& access) {
 
 // Measures the size of the registry. Each node's Keeper reports the findings about the names.
 
-Feature names_feature() { return {.facet = kv::Facet::Names, .find = measure_names}; }
+Feature names_feature() {
+    return {.facet = kv::Facet::Names, .find = measure_names, .find_spreads = all_in_groups};
+}
 
 }  // namespace asterias::node

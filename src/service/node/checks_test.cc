@@ -81,7 +81,8 @@ TEST(Checks, ANodeThatIsCutOffIsNotReadyAlsoWithoutACopyAndTheOthersAre) {
 }
 
 std::string node_not_ready(Cluster& c, size_t i, CatchUp& catch_up) {
-    const auto heard = c.launch(i, check_node(c.processes[i]->node->cluster().access(), catch_up));
+    ClusterServices& cluster = c.processes[i]->node->cluster();
+    const auto heard = c.launch(i, check_node(cluster.access(), cluster.assessor(), catch_up));
     EXPECT_TRUE(c.arrives(heard, seconds(3)));
     return failing(heard->value_or(std::vector<Check>{}));
 }

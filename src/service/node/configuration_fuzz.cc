@@ -5,6 +5,7 @@
 
 #include "core/raft/types.h"
 #include "service/cluster/balancer/surveyor.h"
+#include "service/cluster/health/assessor.h"
 #include "service/cluster/membership/replica_change.h"
 #include "service/node/identity/join.h"
 #include "service/node/identity/keyspaces.h"
@@ -60,6 +61,8 @@ void order(const Bytes& data) {
 }
 
 void report(const Bytes& data) {
+    if (const auto s = members::decode<Statement>(data))
+        require(members::decode<Statement>(members::encode(*s)) == s);
     if (const auto r = decode_report(data)) require(*decode_report(encode(*r)) == *r);
 }
 

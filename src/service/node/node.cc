@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "core/site/state.h"
 #include "facet/sql/findings.h"
+#include "facet/sql/spreads.h"
 #include "service/backup/service.h"
 #include "service/cluster/recovery/pause.h"
 #include "service/cluster/repair/renewal.h"
@@ -31,6 +32,19 @@ std::vector<std::unique_ptr<port::Scope>> scopes_of(const std::vector<port::Shar
 
 // This key records the node's last start with a release that updates key counts and samples.
 Bytes indexed_key() { return kv::meta_key(GroupId(0), "indexed"); }
+
+Spreads postgres_spreads(const ClusterAccess& access, const names::Copy& registry,
+                         const Assessor::Statements& statements) {
+    const CataloguePtr known = access.catalogue();
+    // The registry of a paused restore or of a standby describes the servers of another cluster.
+    if (registry.is_paused || !site::takes_writes(site::phase_of(*known))) return {};
+    if (registry.state != names::Copy::State::Current)
+        return {.unknown = "this node's copy of the service names is not current"};
+    std::map<NodeId, uint64_t> up_ms;
+    for (const auto& [node, statement] : statements)
+        up_ms[node] = statement.up_ms;
+    return sql::spreads_of(sql::Servers(registry.directory), *known, up_ms, access.wall().millis());
+}
 
 }  // namespace
 
@@ -289,6 +303,11 @@ void Node::open_names() {
             return sql::obstacle_to_removal(sql::Servers(copy.directory), node.value);
         });
     };
+    cluster_->assessor().add_source([this](const Assessor::Statements& statements) {
+        return names(ShardId(0)).read([&](const names::Copy& copy) {
+            return postgres_spreads(access_, copy, statements);
+        });
+    });
 }
 
 names::View& Node::names(ShardId shard) { return names_->view(shard); }

@@ -197,7 +197,8 @@ Feature queue_feature() {
     return {.facet = kv::Facet::Queues,
             .find = find_queue_problems,
             .metrics_path = "/metrics/queues",
-            .metrics = queue_metrics};
+            .metrics = queue_metrics,
+            .find_spreads = all_in_groups};
 }
 
 }  // namespace asterias::node

@@ -25,6 +25,8 @@ port::Task<Result<Findings>> measure_scripts(ClusterAccess& access) {
 }  // namespace
 
 // Scripts have no facet, because they are stored in the ordinary keyspace `default`.
-Feature script_feature() { return {.facet = kv::Facet::None, .find = measure_scripts}; }
+Feature script_feature() {
+    return {.facet = kv::Facet::None, .find = measure_scripts, .find_spreads = all_in_groups};
+}
 
 }  // namespace asterias::node

@@ -105,6 +105,7 @@ public:
     State state() const { return state_of(*access.catalogue()); }
 
     node::ClusterAccess& access;
+    node::Assessor& assessor;
     const Log log;
     stream::LocalSource& source;
     standby::Mirror mirror;
@@ -136,6 +137,7 @@ private:
 Driver::Impl::Impl(node::ClusterServices& cluster, node::CallTable& calls,
                    stream::LocalSource& local, Registry& registry, Log parent)
     : access(cluster.access()),
+      assessor(cluster.assessor()),
       log(parent.named("site")),
       source(local),
       mirror(access, registry, log),
@@ -257,6 +259,8 @@ port::Task<Result<Bytes>> Driver::Impl::answer(Bytes encoded) {
         log.info("the cluster " + to_string(request.from) + " is now the standby of this site");
     }
     note_epoch(request.epoch);
+    if (request.question == Question::Fitness && !request.body.empty())
+        co_return stream::encode(Fitness{.doubt = co_await assessor.doubt()});
     if (request.question == Question::Fitness) co_return co_await own_fitness(access);
     if (request.question == Question::Look) co_return stream::encode(own.role);
     if (request.question == Question::Greet)
@@ -476,7 +480,7 @@ port::Task<Result<admin::Plan>> Driver::check_promotion(bool force, bool needs_m
     co_return plan;
 }
 
-port::Task<admin::Plan> Driver::check_following() {
+port::Task<admin::Plan> Driver::check_following(bool force) {
     const State own = impl_->state();
     const admin::Site now = co_await status();
     const Result<State> next = following_anew(own, now.diverged);
@@ -489,6 +493,12 @@ port::Task<admin::Plan> Driver::check_following() {
             "the other site does not answer (" + other.error().context +
             "), so this site may have the only copy of the data. Start that site, or "
             "repair the link");
+    if (force || !plan.obstacles.empty()) co_return plan;
+    const auto doubt = co_await impl_->peer.doubt();
+    if (!doubt || !doubt->empty())
+        plan.obstacles.push_back("the other site may not have all its data (" +
+                                 (doubt ? *doubt : doubt.error().context) +
+                                 "). Run asterias why there, or add --force");
     co_return plan;
 }
 

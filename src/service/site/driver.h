@@ -71,7 +71,7 @@ public:
     port::Task<Result<>> remove(bool force);
     // These three change nothing, and ask the other site. An operator's order needs their consent.
     port::Task<Result<admin::Plan>> check_promotion(bool force, bool needs_master_keys);
-    port::Task<admin::Plan> check_following();
+    port::Task<admin::Plan> check_following(bool force);
     // Errors: Conflict, if the other site may be unable to read the newest formats.
     port::Task<Result<>> check_finalizing();
     // Returns the moment at which this site was promoted last. Errors: also NotFound.

@@ -47,6 +47,11 @@ port::Task<Result<Role>> Peer::look() { return ask<Role>(Question::Look, {}); }
 
 port::Task<Result<Fitness>> Peer::fitness() { return ask<Fitness>(Question::Fitness, {}); }
 
+port::Task<Result<std::string>> Peer::doubt() {
+    const Fitness fitness = CO_TRY(co_await ask<Fitness>(Question::Fitness, Bytes::literal("1")));
+    co_return fitness.doubt;
+}
+
 port::Task<Result<Greeting>> Peer::greet(Greeting own) {
     return ask<Greeting>(Question::Greet, stream::encode(own));
 }

@@ -25,6 +25,8 @@ public:
     port::Task<Result<Greeting>> greet(Greeting own);
     port::Task<Result<Founding>> founding();
     port::Task<Result<Fitness>> fitness();
+    // Returns Fitness::doubt, which version 0.4.0 leaves empty.
+    port::Task<Result<std::string>> doubt();
 
     port::Task<Result<stream::Run>> entries(GroupId group, LogIndex after, size_t bytes) override;
     port::Task<Result<stream::Slice>> slice(GroupId group, stream::KeyRange range,

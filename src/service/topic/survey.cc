@@ -424,7 +424,8 @@ Feature topic_feature() {
                 "Consumers wait at such a batch, so move them to the next offset with "
                 "asterias topic reset. No new backup is complete until the batch is deleted, "
                 "by retention or with all earlier records by asterias topic trim. "
-                "Both need a cleanup.policy with delete."};
+                "Both need a cleanup.policy with delete.",
+            .find_spreads = all_in_groups};
 }
 
 }  // namespace asterias::node

@@ -5,6 +5,7 @@
 
 #include "base/ids.h"
 #include "wire/admin/fields.h"
+#include "wire/admin/survival.h"
 
 namespace asterias::admin {
 
@@ -83,7 +84,10 @@ struct Diagnosis {
     std::optional<std::vector<Finding>> causes{};
     std::optional<std::vector<std::string>> placement{};  // set if the request named a keyspace
     std::optional<std::string> backups{};  // a sentence about the scheduled backups, if any
-    JSON_FIELDS(node, nodes, groups, findings, causes, placement, backups)
+    // Earlier versions do not send the next two.
+    std::optional<Survival> survival{};
+    std::optional<std::vector<std::string>> unchecked{};  // features whose findings are missing
+    JSON_FIELDS(node, nodes, groups, findings, causes, placement, backups, survival, unchecked)
 
     // Whether there are no findings other than advice.
     bool well() const;

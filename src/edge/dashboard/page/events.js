@@ -60,6 +60,7 @@ export function findingsCard(most) {
     all.length > 0
       ? h("ul.findings", all.slice(0, most).map(finding))
       : empty("Nothing is wrong", "A problem appears here with its reason and the next step."),
+    live.survival && h("p", live.survival.summary),
   );
 }
 

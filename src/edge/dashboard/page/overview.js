@@ -51,6 +51,10 @@ function headline({ nodes, keyspaces }) {
   if (leaderless > 0) return ["critical", `${plural(leaderless, "keyspace")} without a leader`];
   if (away > 0) return ["warning", `Serving, with ${plural(away, "node")} unreachable`];
   if (worst) return [worst, "The cluster needs attention"];
+  if (!live.survival?.known) return ["note", "Serving; the safety of the data is not known yet"];
+  if (!live.survival.as_promised) return ["warning", "The data is less safe than it should be"];
+  if (live.findings.some((f) => f.code === "survey-failed"))
+    return ["note", "Serving, but not everything could be checked"];
   if (live.findings?.some((f) => f.open)) return ["warning", "Serving, but not secured"];
   const refuses = live.findings?.some((f) => f.code === "limit-refused");
   if (refuses) return ["note", "Serving, but a limit has refused requests"];

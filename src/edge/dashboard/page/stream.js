@@ -12,6 +12,7 @@ export const live = {
   sample: null,
   points: [],
   findings: null,
+  survival: null,
   timeline: [],
   dev: null,
 };
@@ -29,7 +30,8 @@ function receive(name, data) {
     live.sample = data;
     live.points = [...live.points.filter((p) => p.at > at - WINDOW_MS && p.at < at), data.total];
   } else if (name === "timeline") live.timeline = [...live.timeline, data].slice(-TIMELINE_MAX);
-  else if (name === "findings") live.findings = data.causes ?? data.findings;
+  else if (name === "findings")
+    Object.assign(live, { findings: data.causes ?? data.findings, survival: data.survival });
   else if (name === "dev") live.dev = data;
 }
 

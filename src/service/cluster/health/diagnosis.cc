@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "core/catalogue/units.h"
 #include "service/cluster/calls.h"
+#include "service/cluster/health/assessor.h"
 #include "service/cluster/health/limits.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/home_shard.h"
@@ -126,6 +127,37 @@ bool can_survey(const std::vector<Finding>& silent, const std::vector<Finding>& 
                (finding.absence && finding.severity == Severity::Critical);
     };
     return std::ranges::all_of(silent, is_settled) && std::ranges::none_of(reported, is_outage);
+}
+
+// Waiting for a replica or an election is of no use if a finding reports the trouble already.
+Assessor::Question question_after(const std::vector<Finding>& findings,
+                                  const std::vector<Finding>& silent, std::string keyspace) {
+    Assessor::Question question{std::move(keyspace)};
+    for (const Finding& finding : silent)
+        question.silent.insert(finding.node);
+    const auto is_trouble = [](const Finding& finding) {
+        return finding.group ? finding.severity != Severity::Advice
+                             : finding.severity == Severity::Critical;
+    };
+    if (!silent.empty() || std::ranges::any_of(findings, is_trouble))
+        question.patience = Assessor::kShortPatience;
+    return question;
+}
+
+std::string subject_of(const Feature& feature) {
+    return std::string(feature.facet == kv::Facet::None ? "default"
+                                                        : kv::row_of(feature.facet).keyspace);
+}
+
+Finding finding_of_failed_survey(const Feature& feature, const Error& error) {
+    return {FindingCode::SurveyFailed,
+            {},
+            {},
+            subject_of(feature),
+            "its content could not be checked, so findings may be missing: " +
+                short_reason(error.context),
+            "Run asterias why again. If the finding persists, read the log of the keyspace's "
+            "leader."};
 }
 
 std::vector<std::string> explain_placement(const ClusterView& seen, const std::string& keyspace,
@@ -247,10 +279,9 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
     co_return found;
 }
 
-port::Task<std::vector<Finding>> Diagnoser::feature_findings(const Feature& feature) {
-    if (access_.lacks_leader(feature.facet)) co_return std::vector<Finding>();
+port::Task<Result<std::vector<Finding>>> Diagnoser::feature_findings(const Feature& feature) {
     if (access_.now() < cached_[feature.facet].until) co_return cached_[feature.facet].findings;
-    Findings found = (co_await feature.find(access_)).value_or(Findings());
+    Findings found = CO_TRY(co_await feature.find(access_));
     for (Finding& finding : found.all) {
         if (finding.node) continue;
         finding.node = access_.self();
@@ -344,9 +375,28 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     const kv::FacetRow& asked = kv::row_of(kv::facet_of(keyspace));
     const kv::Facet facet = asked.unit == kv::Facet::None ? asked.facet : asked.unit;
     const bool surveys = can_survey(silent, reported, shards, access_.wall());
-    for (const Feature& feature : access_.features().all)
-        if (surveys && (keyspace.empty() || facet == feature.facet))
-            add(co_await feature_findings(feature));
+    const survival::Picture picture =
+        co_await assessor_.assess(question_after(out.findings, silent, keyspace));
+    std::vector<Finding> failures;
+    out.unchecked.emplace();
+    for (const Feature& feature : access_.features().all) {
+        if (!keyspace.empty() && facet != feature.facet) continue;
+        // This node may not have looked for a leader that the assessor has found.
+        const GroupId group = access_.group_of(feature.facet);
+        const bool is_led = !access_.lacks_leader(feature.facet) ||
+                            std::ranges::count(picture.spreads, group, &Spread::group) > 0;
+        Result<std::vector<Finding>> found = fail(Errc::Unavailable, "a leader is missing");
+        if (surveys && is_led) found = co_await feature_findings(feature);
+        if (found) add(*found);
+        if (found || (!surveys && !group)) continue;
+        out.unchecked->push_back(subject_of(feature));
+        failures.push_back(finding_of_failed_survey(feature, found.error()));
+    }
+    // Any other trouble is the likely cause of a failed survey.
+    if (!out.well()) failures.clear();
+    out.survival = survival::judge(picture);
+    add(findings_of_survival(picture, out.findings));
+    add(failures);
     for (Finding& finding : findings_of_limits(cluster_uses())) {
         finding.node = access_.self();
         if (keyspace.empty()) add({finding});

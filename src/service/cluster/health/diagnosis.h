@@ -35,14 +35,17 @@ const catalogue::Keyspace* unit_at_limit(const admin::Finding& finding,
 // Keeps one finding for each such limit, and makes it name the keyspace that has the limit.
 void merge_unit_limits(std::vector<admin::Finding>& findings, const catalogue::Catalogue& known);
 
+class Assessor;
 class Repairs;
 
 class Diagnoser {
 public:
     // The referenced objects must outlive this object.
-    Diagnoser(ClusterAccess& access, Surveyor& surveyor, const Balancer& balancer,
-              const BalanceOptions& options, const Clocks& clocks, Repairs& repairs)
+    Diagnoser(ClusterAccess& access, Assessor& assessor, Surveyor& surveyor,
+              const Balancer& balancer, const BalanceOptions& options, const Clocks& clocks,
+              Repairs& repairs)
         : access_(access),
+          assessor_(assessor),
           surveyor_(surveyor),
           balancer_(balancer),
           options_(options),
@@ -76,12 +79,13 @@ private:
     };
 
     // `feature` must outlive the task.
-    port::Task<std::vector<Finding>> feature_findings(const Feature& feature);
+    port::Task<Result<std::vector<Finding>>> feature_findings(const Feature& feature);
     port::Task<std::vector<Finding>> find_copyless(std::vector<catalogue::Member> answering,
                                                    std::string keyspace);
     port::Task<std::vector<Finding>> own_findings(std::string keyspace);
 
     ClusterAccess& access_;
+    Assessor& assessor_;
     Surveyor& surveyor_;
     const Balancer& balancer_;
     const BalanceOptions& options_;

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "service/cluster/calls.h"
+#include "service/cluster/health/assessor.h"
 #include "service/node/shard/node_shard.h"
 #include "wire/errors/kinds.h"
 
@@ -12,6 +13,7 @@ namespace {
 
 // It exceeds the usual time between two probes.
 constexpr Duration kEarlierLookCounts = seconds(15);
+constexpr Duration kWaitOutsideMost = seconds(600);
 
 // Returns the leader of each group, or else the replica that knows the highest commit.
 std::map<GroupId, const recovery::Copy*> furthest_in(
@@ -159,6 +161,13 @@ std::vector<std::string> CatchUp::look(const Scene& scene,
     return behind;
 }
 
+std::string CatchUp::look_outside(std::string lack, Instant now) {
+    if (!first_look_outside_) first_look_outside_ = now;
+    is_complete_outside_ |= lack.empty() || now - *first_look_outside_ >= kWaitOutsideMost;
+    if (is_complete_outside_) lack.clear();
+    return lack;
+}
+
 port::Task<std::vector<Check>> check_live(ClusterAccess& access) {
     const auto turns = std::make_shared<Turns>(access.shard(), access.shards().size());
     for (size_t i = 0; i < access.shards().size(); ++i)
@@ -210,7 +219,8 @@ port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
     co_return checks;
 }
 
-port::Task<std::vector<Check>> check_node(ClusterAccess& access, CatchUp& catch_up) {
+port::Task<std::vector<Check>> check_node(ClusterAccess& access, Assessor& assessor,
+                                          CatchUp& catch_up) {
     std::vector<Check> checks = co_await check_live(access);
     if (!checks[0].trouble.empty()) co_return checks;
     checks.push_back(running_check(access));
@@ -222,6 +232,11 @@ port::Task<std::vector<Check>> check_node(ClusterAccess& access, CatchUp& catch_
         catch_up = {};
     else if (!catch_up.is_complete())
         caught_up.trouble = co_await find_lag(access, catch_up, reached);
+    if (majority.trouble.empty() && caught_up.trouble.empty() && !catch_up.is_complete_outside()) {
+        const Assessor::Question question{.patience = {}};
+        const survival::Picture picture = co_await assessor.assess(question);
+        caught_up.trouble = catch_up.look_outside(lack_on(picture, access.self()), access.now());
+    }
     checks.insert(checks.end(), {majority, caught_up});
     co_return checks;
 }

@@ -12,6 +12,8 @@
 
 namespace asterias::node {
 
+class Assessor;
+
 // Judges whether the replicas of a node have caught up, so that another node may stop. Pure.
 // 1. A voter has caught up when it has applied what its group had committed at this look, or at a
 //    look a few seconds earlier. Under load, no follower ever has the newest entry.
@@ -26,11 +28,18 @@ public:
     // Whether no further look is needed.
     bool is_complete() const { return is_complete_; }
 
+    // The same for the data outside the groups, once look() has found nothing. `lack` is from
+    // survival::lack_on(). The wait has a limit, because a rebuild can take days.
+    std::string look_outside(std::string lack, Instant now);
+    bool is_complete_outside() const { return is_complete_outside_; }
+
 private:
     std::set<GroupId> caught_up_;
     std::map<GroupId, LogIndex> commits_;  // of the leaders, at the last look
     Instant looked_at_{};
     bool is_complete_ = false;
+    std::optional<Instant> first_look_outside_;
+    bool is_complete_outside_ = false;
 };
 
 // Whether all event loops take a turn now.
@@ -40,7 +49,8 @@ port::Task<std::vector<Check>> check_live(ClusterAccess& access);
 port::Task<std::vector<Check>> check_ready(ClusterAccess& access);
 // Whether this node runs, reaches a majority, and has caught up since it last lacked one. It leaves
 // out what would fail on all nodes at once, such as one unavailable keyspace or full disks.
-// `catch_up` outlives the task, and is the same for all calls, which run one at a time.
-port::Task<std::vector<Check>> check_node(ClusterAccess& access, CatchUp& catch_up);
+// The references outlive the task. `catch_up` is the same for all calls, which run one at a time.
+port::Task<std::vector<Check>> check_node(ClusterAccess& access, Assessor& assessor,
+                                          CatchUp& catch_up);
 
 }  // namespace asterias::node

@@ -1,6 +1,7 @@
 #include "service/cluster/membership/replica_changer.h"
 
 #include "service/cluster/calls.h"
+#include "service/cluster/health/assessor.h"
 
 namespace asterias::node {
 namespace {
@@ -48,6 +49,26 @@ port::Task<> ReplicaChanger::work_on(std::shared_ptr<Work> work, GroupId group,
     work->changed.notify();
 }
 
+// The balancer and the repairs force their removals, but only to go below the wanted number, or to
+// remove the replica of a node that is given up.
+port::Task<Result<void>> ReplicaChanger::check_survival(GroupId group, ReplicaChange change) {
+    const bool is_replaced = change.what == ReplicaChange::What::Replace;
+    if (change.force && !change.planned_for) co_return Result<void>{};
+    const NodeId going = is_replaced ? change.from : change.node;
+    const auto reached = co_await access_.reachable();
+    const catalogue::Member* member = access_.catalogue()->find(going);
+    const bool is_given_up =
+        change.force || (member && member->state == catalogue::NodeState::Leaving);
+    if (is_given_up && std::ranges::count(reached, going, &catalogue::Member::node) == 0)
+        co_return Result<void>{};
+    const std::string obstacle = co_await assessor_.obstacle_to_removal(group, going, is_replaced);
+    if (obstacle.empty()) co_return Result<void>{};
+    co_return fail(Errc::Conflict, "keyspace " + change.keyspace + " needs its replica on node " +
+                                       to_string(going) + " for now, because " + obstacle +
+                                       ". Wait until asterias why reports no trouble with this "
+                                       "keyspace, or use asterias replica with --force.");
+}
+
 port::Task<Result<Bytes>> ReplicaChanger::run_here(ReplicaChange change) {
     const auto group = CO_TRY(access_.group_named(change.keyspace));
     const auto shards = co_await access_.status({.group = group});
@@ -77,12 +98,15 @@ port::Task<Result<Bytes>> ReplicaChanger::run_here(ReplicaChange change) {
 
     log_.info("keyspace " + change.keyspace + ": received the order to " + describe(change));
     std::optional<std::string> warning;
-    if (change.what == ReplicaChange::What::Remove) {
+    if (change.what == ReplicaChange::What::Remove || change.what == ReplicaChange::What::Replace) {
         const raft::Change removal = change_of(change);
-        std::string left = left_behind({removal, here->raft, *access_.catalogue(),
-                                        wanted_copies(*access_.catalogue(), group), change.keyspace,
-                                        connected_nodes(shards, access_.self())});
-        if (!left.empty()) warning = std::move(left);
+        const CataloguePtr known = access_.catalogue();
+        const Intent intent{removal,         here->raft,
+                            *known,          wanted_copies(*known, group),
+                            change.keyspace, connected_nodes(shards, access_.self())};
+        if (std::string left = left_behind(intent); !left.empty()) warning = std::move(left);
+        // A refusal by unforced() follows below, and has the better advice.
+        if (change.force || unforced(intent)) CO_TRY(co_await check_survival(group, change));
     }
     const auto work = std::make_shared<Work>(access_.shard());
     access_.scope().spawn("node.work_on", work_on(work, group, change));

@@ -9,11 +9,13 @@
 
 namespace asterias::node {
 
+class Assessor;
+
 class ReplicaChanger {
 public:
     // The referenced objects must outlive this object.
-    ReplicaChanger(ClusterAccess& access, Surveyor& surveyor, Log log)
-        : access_(access), surveyor_(surveyor), log_(log) {}
+    ReplicaChanger(ClusterAccess& access, Assessor& assessor, Surveyor& surveyor, Log log)
+        : access_(access), assessor_(assessor), surveyor_(surveyor), log_(log) {}
 
     // Requires: `change` is not a List. Errors: InvalidArgument, NotFound (keyspace), Conflict
     // (refused, with advice), Unavailable and Limit (certainly not done; a retry may succeed),
@@ -27,6 +29,7 @@ public:
 
 private:
     struct Work;
+    port::Task<Result<void>> check_survival(GroupId group, ReplicaChange change);
     // These three return the answer to the call `replica`, which is JSON.
     port::Task<Result<Bytes>> run_here(ReplicaChange change);
     port::Task<Result<Bytes>> carry(ReplicaChange change);
@@ -34,6 +37,7 @@ private:
     port::Task<> work_on(std::shared_ptr<Work> work, GroupId group, ReplicaChange change);
 
     ClusterAccess& access_;
+    Assessor& assessor_;
     Surveyor& surveyor_;
     Log log_;
 };

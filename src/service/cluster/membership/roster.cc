@@ -6,6 +6,7 @@
 #include "core/catalogue/fragments.h"
 #include "core/catalogue/rings.h"
 #include "service/cluster/balancer/balancer.h"
+#include "service/cluster/health/assessor.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/repair/ledger.h"
 #include "service/node/identity/keyspaces.h"
@@ -174,10 +175,10 @@ port::Task<Result<admin::Plan>> Roster::check(NodeChange order) {
     if (order.what == NodeChange::What::Remove && seen.catalogue->has_removed(order.node))
         co_return admin::Plan();
     CO_TRY(member_named(*seen.catalogue, order.node));
-    co_return plan_of(order, seen);
+    co_return co_await plan_of(order, seen);
 }
 
-admin::Plan Roster::plan_of(const NodeChange& order, const ClusterView& seen) const {
+port::Task<admin::Plan> Roster::plan_of(NodeChange order, const ClusterView& seen) {
     const NodeState state = state_after(order);
     const std::string name = "node " + to_string(order.node);
     admin::Plan plan;
@@ -206,16 +207,25 @@ admin::Plan Roster::plan_of(const NodeChange& order, const ClusterView& seen) co
                              name);
     if (may_hold_fragments(*seen.catalogue, order.node))
         plan.steps.push_back("take the fragments of files off " + name);
-    if (state != NodeState::Leaving) return plan;
+    if (state != NodeState::Leaving) co_return plan;
     plan.steps.push_back("remove " + name + " permanently");
     if (!order.force && obstacle_to_removal)
         if (std::string why = obstacle_to_removal(order.node); !why.empty())
             plan.obstacles.push_back(std::move(why));
-    return plan;
+    // A node that is up hands its data over before it goes.
+    if (order.force || seen.view.find(order.node)->up()) co_return plan;
+    const Assessor::Question question{.silent = {order.node}, .patience = Assessor::kShortPatience};
+    const auto lacking = survival::out_of_reach(co_await assessor_.assess(question));
+    if (!lacking.empty())
+        plan.obstacles.push_back("the nodes that answer have too few sound copies of " +
+                                 join_first(lacking, kKeyspacesNamed) + ", and " + name +
+                                 " may have the rest. Start it, or give that up with --force");
+    co_return plan;
 }
 
 port::Task<Result<void>> Roster::drain(NodeChange order, const ClusterView& seen) {
-    CO_TRY(plan_of(order, seen).verdict());
+    const admin::Plan plan = co_await plan_of(order, seen);
+    CO_TRY(plan.verdict());
     const NodeState state = state_after(order);
     const auto change = [&](const Catalogue& now) {
         return with(now, order.node, state, order.force);

@@ -19,11 +19,14 @@ struct NodeChange {
     bool force = false;
 };
 
+class Assessor;
+
 class Roster {
 public:
     // The referenced objects outlive this.
-    Roster(ClusterAccess& access, Surveyor& surveyor, const BalanceOptions& options, Log log)
-        : access_(access), surveyor_(surveyor), options_(options), log_(log) {}
+    Roster(ClusterAccess& access, Assessor& assessor, Surveyor& surveyor,
+           const BalanceOptions& options, Log log)
+        : access_(access), assessor_(assessor), surveyor_(surveyor), options_(options), log_(log) {}
 
     port::Task<admin::NodeList> list();
     // Errors: NotFound, Conflict (refused, with the way out), and those of
@@ -43,7 +46,8 @@ public:
     std::function<std::string(NodeId)> obstacle_to_removal;
 
 private:
-    admin::Plan plan_of(const NodeChange& order, const ClusterView& seen) const;
+    // `seen` outlives the tasks.
+    port::Task<admin::Plan> plan_of(NodeChange order, const ClusterView& seen);
     port::Task<Result<void>> drain(NodeChange order, const ClusterView& seen);
     port::Task<Result<void>> cancel(NodeId node);
     port::Task<Result<void>> move(NodeChange order, const ClusterView& seen);
@@ -51,6 +55,7 @@ private:
     Result<catalogue::Catalogue> with_own_entry(const catalogue::Catalogue& now) const;
 
     ClusterAccess& access_;
+    Assessor& assessor_;
     Surveyor& surveyor_;
     const BalanceOptions& options_;
     Log log_;

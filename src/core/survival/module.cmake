@@ -1,0 +1,1 @@
+module(COLD DEPS base wire wire/admin core/placement)
