@@ -225,3 +225,33 @@ def test_install(
             assert kubernetes.admits_pod("default", "restricted")
             kubernetes.mount_account()
             live_through_changes(kubernetes, replicas)
+
+
+@pytest.mark.soak("helm")
+@pytest.mark.namespaces
+def test_update(tmp_path: pathlib.Path, capfd: pytest.CaptureFixture[str]) -> None:
+    """An update is refused while it would stop a second pod."""
+    Network(1)
+    more = {"bind-address": GATEWAY, "advertise-address": GATEWAY}
+    with Cluster(nodes=1, etcd=True) as store:
+        with api_server(api_server_program(), store, more=more) as api:
+            kubernetes = Kubernetes(api, tmp_path)
+            kubernetes.helm("install", "asterias", CHART)
+            spec = kubernetes.template()["spec"]
+            hook = spec["containers"][0]["lifecycle"]["preStop"]
+            assert "may-stop self" in hook["exec"]["command"][-1]
+            spec["volumes"].append({"name": "data", "emptyDir": {}})
+
+            def add_ready_pod(name: str) -> None:
+                pod = api.ask("POST", f"{SPACE}/pods", {"metadata": {"name": name}, "spec": spec})
+                pod["status"]["conditions"] = [{"type": "Ready", "status": "True"}]
+                api.ask("PUT", f"{SPACE}/pods/{name}/status", pod)
+
+            upgrade = ("upgrade", "asterias", CHART, "--set=settings.cache=1GiB")
+            add_ready_pod("asterias-1")
+            with pytest.raises(AssertionError):
+                kubernetes.helm(*upgrade)
+            assert "asterias-0 is not ready" in capfd.readouterr().err
+            kubernetes.helm(*upgrade, "--set=update.force=true")
+            add_ready_pod("asterias-0")
+            kubernetes.helm(*upgrade, "--set=update.force=false")  # it begins with the missing pod

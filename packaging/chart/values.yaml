@@ -70,6 +70,13 @@ serviceAccount:
 # Add &exclude=majority if clients of a keyspace in the mode ap must be served without a majority.
 readinessPath: "/readyz?scope=node"
 
+update:
+  # A pod that is to stop keeps its node running until `asterias may-stop` agrees, but at most for so
+  # many seconds. With 0, it stops at once.
+  waitSeconds: 300
+  # Whether helm upgrade proceeds although it would stop a ready pod while another one is not ready.
+  force: false
+
 # Whether each node needs its own machine. Otherwise, the loss of one machine can stop the cluster.
 separateMachines: true
 clusterDomain: cluster.local

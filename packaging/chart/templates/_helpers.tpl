@@ -90,3 +90,26 @@ labels:
     (printf "%s delete statefulset %s --cascade=orphan" $kubectl $name))) -}}
 {{- end -}}
 {{- end -}}
+
+{{/* An update begins at the pod with the highest number, even if one with a lower number is down. */}}
+{{- define "asterias.checkPods" -}}
+{{- $name := include "asterias.name" . -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $count := int (min .Values.replicas (dig "spec" "replicas" 0 $running)) -}}
+{{- $allReady := ge (int (dig "status" "readyReplicas" 0 $running)) (int (dig "spec" "replicas" 0 $running)) -}}
+{{- if not (or $allReady (.Values.update).force) -}}
+  {{- $down := "" -}}
+  {{- range until $count -}}
+    {{- $pod := printf "%s-%d" $name . -}}
+    {{- $isReady := false -}}
+    {{- range dig "status" "conditions" list (lookup "v1" "Pod" $.Release.Namespace $pod) -}}
+      {{- if and (eq .type "Ready") (eq .status "True") }}{{ $isReady = true }}{{ end -}}
+    {{- end -}}
+    {{- if not $isReady -}}
+      {{- $down = $pod -}}
+    {{- else if $down -}}
+      {{- fail (printf "The pod %s is not ready, and an update would first stop %s. Wait until it is ready. If only this update can mend it, add --set update.force=true, and set that back afterwards" $down $pod) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}

@@ -7,7 +7,9 @@
 {{- $tag := printf "%s%s" .Chart.AppVersion (ternary "-postgresql" "" $hasJobs) -}}
 {{- $annotations := deepCopy (.Values.podAnnotations | default dict) -}}
 {{- with .Values.apply }}{{ $_ := set $annotations "asterias/apply" (sha256sum .) }}{{ end -}}
+{{- $stopWait := int (dig "update" "waitSeconds" 300 .Values.AsMap) -}}
 {{- include "asterias.checkSize" . -}}
+{{- include "asterias.checkPods" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -18,9 +20,9 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
-  # No node is ready before a majority runs. Updates still replace one pod at a time.
+  # No node is ready before a majority runs. With this policy, an update does not look at the pods
+  # with lower numbers, so each pod asks the cluster before it stops.
   podManagementPolicy: Parallel
-  # The probe waits for the replicas of Raft. This time is for PostgreSQL and the mode ap.
   minReadySeconds: 30
   selector:
     matchLabels:
@@ -36,6 +38,7 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false
+      terminationGracePeriodSeconds: {{ add $stopWait 30 }}
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
@@ -98,6 +101,20 @@ spec:
               port: http
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- if $stopWait }}
+          # Only exit code 4 means "not now". Once the chart is uninstalled, its domain is gone.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - timeout
+                  - {{ quote $stopWait }}
+                  - sh
+                  - -c
+                  - >-
+                    until asterias may-stop self --allow-outage --wait --timeout 5;
+                    do [ $? = 4 ] && getent hosts {{ include "asterias.domain" . }} || exit; done
+          {{- end }}
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false
