@@ -166,6 +166,9 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
         add_sites(sites, {"bounded.by_follower", "bounded.stale", "bounded.with_lag"});
     if (scenario.world.trial == "sync") sites.emplace_back("sync.went_on");
     if (scenario.world.trial == "modes") add_sites(sites, {"modes.changed", "modes.promised"});
+    if (scenario.world.trial == "survival")
+        add_sites(sites, {"survival.well", "survival.reduced", "survival.may_stop",
+                          "survival.must_not_stop"});
     if (scenario.world.trial == "async") sites.emplace_back("async.lost");
     for (const FaultSpec& fault : scenario.faults)
         std::visit(SitesOf{sites}, fault);

@@ -8,6 +8,7 @@
 #include "core/store/calls.h"
 #include "sim/world/files/file_trial.h"
 #include "sim/world/modes/ap_trial.h"
+#include "sim/world/modes/survival_trial.h"
 #include "sim/world/stream/restored.h"
 #include "wire/errors/kinds.h"
 
@@ -477,6 +478,7 @@ std::unique_ptr<Trial> Trial::make(Cluster& cluster, const WorldSpec& world) {
     if (world.trial == "sync") return std::make_unique<SyncTrial>(cluster, world);
     if (world.trial == "async") return std::make_unique<AsyncTrial>(cluster, world);
     if (world.trial == "modes") return std::make_unique<ModesTrial>(cluster, world);
+    if (world.trial == "survival") return std::make_unique<SurvivalTrial>(cluster, world);
     if (world.trial == "files" || world.trial == "fragments")
         return std::make_unique<FileTrial>(cluster, world);
     return nullptr;
