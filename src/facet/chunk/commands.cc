@@ -25,6 +25,8 @@ public:
 
 constexpr std::string_view kEarlierEra =
     "TRYAGAIN nothing was done: the cluster was restored or recovered while the chunk was written";
+constexpr std::string_view kUnreadableRow =
+    "CORRUPT nothing was done: the leader cannot read the record of a chunk. Run asterias verify";
 
 bool is_closed(Store& store, uint64_t blob) {
     return blob < store.head.horizon || store.get(key_of(Table::Dropped, blob));
@@ -49,17 +51,25 @@ Reply put_chunk(Store& store, const ChunkAddress& place) {
     return add_chunk(store, place, {stored.size() - kChecksumBytes}, stored);
 }
 
-Row row_with(Store& store, const ChunkAddress& place, const Size& size) {
-    Row row{place, size.bytes, size.generation};
-    if (!size.may_be_striped) return row;
-    if (const auto stored = store.get(key_of(Table::Chunk, place.blob, place.index)))
-        row.stripe = stripe_in(place, *stored);
-    return row;
+// The size has no checksum, so it counts only if it agrees with the chunk's own element.
+Row row_with(Store& store, const ChunkAddress& place, const Bytes& stored_size) {
+    const auto size = members::decode<Size>(stored_size);
+    if (!size) return {place};
+    const auto stored =
+        store.get_bytes(key_of(Table::Chunk, place.blob, place.index), {0, kStripeBytesMost + 1});
+    if (!stored || is_garbled(place, *stored)) return {place};
+    const auto stripe = stripe_in(place, *stored);
+    const bool agrees = stripe ? size->may_be_striped && stripe->generation <= size->generation &&
+                                     stripe->bytes == size->bytes + kChecksumBytes
+                               : !size->may_be_striped;
+    return agrees ? Row{place, size->bytes, size->generation, stripe} : Row{place};
 }
 
 std::optional<Row> row_at(Store& store, const ChunkAddress& place) {
-    return store.get_as<Size>(key_of(Table::Size, place.blob, place.index))
-        .transform([&](const Size& size) { return row_with(store, place, size); });
+    if (const auto size = store.get(key_of(Table::Size, place.blob, place.index)))
+        return row_with(store, place, *size);
+    if (store.get_bytes(key_of(Table::Chunk, place.blob, place.index), {0, 1})) return Row{place};
+    return std::nullopt;
 }
 
 // Checks invariant 3 of stripe.h.
@@ -81,6 +91,7 @@ Reply place_stripe(Store& store, const Change& change) {
 Reply restripe_chunk(Store& store, const Change& change) {
     const auto& [place, generation, era, stripe] = change;
     const auto row = row_at(store, place);
+    if (row && !row->is_readable()) return Reply::error(kUnreadableRow);
     if (!row || row->generation + 1 != generation) return Reply::nil();
     if (era < store.run().context.era) return Reply::error(kEarlierEra);
     if (stripe && (!may_follow(*stripe, *row) || stripe->bytes != row->bytes + kChecksumBytes))
@@ -97,6 +108,7 @@ Reply unstripe_chunk(Store& store, const Change& change) {
     const ChunkAddress& place = change.place;
     const Bytes& stored = store.run().c.values.back();
     const auto row = row_at(store, place);
+    if (row && !row->is_readable()) return Reply::error(kUnreadableRow);
     if (!row || row->generation + 1 != change.generation) return Reply::nil();
     if (stored.size() != row->bytes + kChecksumBytes) return Reply::error(kv::kSyntaxError);
     store.put_as(key_of(Table::Size, place.blob, place.index), Size{row->bytes, change.generation});
@@ -110,9 +122,14 @@ kv::Page<Row> list_chunk_rows(Store& store, const ListRows& call) {
         call.stays_in_blob ? key_of(Table::Size, call.from.blob) : key_of(Table::Size),
         key_of(Table::Size, call.from.blob, call.from.index), std::min(call.count, kRowsOfPage));
     kv::Page<Row> page{.has_more = sizes.has_more};
-    for (const kv::Pair& size : sizes.items)
-        page.items.push_back(row_with(store, address_in(Table::Size, size.key.view()).value(),
-                                      members::decode<Size>(size.value).value()));
+    for (const kv::Pair& size : sizes.items) {
+        const ChunkAddress place = address_in(Table::Size, size.key.view()).value();
+        // A chunk that has never had a stripe lies in a pack, which a listing must not read.
+        const auto plain = members::decode<Size>(size.value);
+        page.items.push_back(plain && plain->plain() == size.value
+                                 ? Row{place, plain->bytes, plain->generation}
+                                 : row_with(store, place, size.value));
+    }
     return page;
 }
 
@@ -127,13 +144,14 @@ Reply judge_fragments(Store& store, const Judge& call) {
 
 Reply get_chunk(Store& store, const Wanted& wanted) {
     const std::string key = key_of(Table::Chunk, wanted.blob, wanted.index);
-    const auto size = wanted.bytes > 0
-                          ? store.get_as<Size>(key_of(Table::Size, wanted.blob, wanted.index))
-                          : std::nullopt;
-    if (!size || wanted.bytes >= size->bytes || size->may_be_striped) {
+    const ChunkAddress place{wanted.blob, wanted.index};
+    const auto size = wanted.bytes > 0 ? store.get(key_of(Table::Size, wanted.blob, wanted.index))
+                                             .and_then(members::decode<Size>)
+                                       : std::nullopt;
+    if (!size || wanted.bytes >= size->bytes || size->may_be_striped || size->generation > 1) {
         auto stored = store.get(key);
         if (!stored) return Reply::nil();
-        if (stripe_in({wanted.blob, wanted.index}, *stored))
+        if (stored->size() <= kStripeBytesMost && !unseal(place, *stored))
             return Reply::array(Reply::bulk(std::move(*stored)));
         return Reply::bulk(std::move(*stored));
     }

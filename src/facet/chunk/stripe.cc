@@ -59,6 +59,10 @@ std::optional<Stripe> stripe_in(ChunkAddress place, const Bytes& stored) {
     return stripe && stripe->is_valid() ? stripe : std::nullopt;
 }
 
+bool is_garbled(ChunkAddress place, const Bytes& stored) {
+    return stored.size() <= kStripeBytesMost && !unseal(place, stored) && !stripe_in(place, stored);
+}
+
 std::optional<ChunkAddress> address_in(Table table, std::string_view key) {
     if (key.size() != 1 + 2 * sizeof(uint64_t) || key[0] != std::to_underlying(table))
         return std::nullopt;
@@ -79,6 +83,7 @@ size_t whole_bytes(std::string_view key, const Bytes& value) {
 
 Verdict verdict_on(const Fragment& fragment, const std::optional<Row>& row, bool is_closed) {
     if (!row) return is_closed ? Verdict::Dead : Verdict::Awaited;
+    if (!row->is_readable()) return Verdict::Unreadable;
     if (row->stripe && std::ranges::count(row->stripe->fragments, fragment) > 0)
         return Verdict::Named;
     return fragment.generation > row->generation ? Verdict::Offered : Verdict::Dead;

@@ -5,6 +5,7 @@
 // 3. A fragment is made for one generation, and has a random name. A stripe is accepted only if
 //    each of its fragments was made for the new generation, or is in the present stripe.
 // 4. So a fragment that is Dead is never named again, however late a command arrives.
+// 5. A row that cannot be read is never taken for a missing one, and is never changed.
 // Threading: pure functions.
 #pragma once
 
@@ -43,6 +44,8 @@ struct Stripe {
 // that a client uploads can pass for a stripe.
 Bytes seal_stripe(ChunkAddress place, const Stripe& stripe);
 std::optional<Stripe> stripe_in(ChunkAddress place, const Bytes& stored);
+// Returns true if the value is as short as a stripe, but is neither a stripe nor a chunk.
+bool is_garbled(ChunkAddress place, const Bytes& stored);
 
 // The value of Table::Size. Only `bytes` is stored until the chunk gets its first stripe.
 struct Size {
@@ -63,6 +66,9 @@ struct Row {
     ChunkAddress place{};
     uint64_t bytes = 0, generation = 0;
     std::optional<Stripe> stripe{};
+
+    // Of an unreadable row, only the place is known.
+    bool is_readable() const { return generation > 0; }
     WIRE_FIELDS(place, bytes, generation, stripe)
 };
 
@@ -71,6 +77,7 @@ enum class Verdict : uint8_t {
     Awaited,  // the chunk may still arrive
     Offered,  // the chunk exists, and a change may still name the fragment
     Dead,
+    Unreadable,  // this replica cannot read the chunk's row
 };
 // The rule for freeing. `is_closed` says that the group accepts no more chunks of the blob.
 Verdict verdict_on(const Fragment& fragment, const std::optional<Row>& row, bool is_closed);
@@ -110,7 +117,8 @@ struct Judge {
     WIRE_FIELDS(fragments)
 };
 
-// A Get of a striped chunk is answered with a list whose only item is the stored stripe.
+// A Get of a striped chunk is answered with a list whose only item is the stored stripe. So is that
+// of a garbled one.
 inline bool has_stripe(const kv::Reply& reply) { return reply.items.size() == 1; }
 
 }  // namespace asterias::chunk

@@ -66,6 +66,36 @@ TEST(Stripes, AStripeFromBeforeARestoreIsRefused) {
     EXPECT_TRUE(shown(reply).contains("TRYAGAIN"));
 }
 
+// Each row is also left out once. A flip that only raises the generation stays unnoticed.
+TEST(Stripes, NoFlippedBitInARowMakesANamedFragmentDead) {
+    kv::Store store;
+    const Stripe stripe = stripe_of(1, 1);
+    store.run(command_of(Call::Place, Change{kPlace, 1, store.era, stripe}));
+    store.run(drop(0, {{}, kPlace.blob + 1}));
+    const Judge question{{{kPlace, stripe.fragments[0]}}};
+    size_t unreadable = 0;
+    for (const auto& [key, value] : std::map(store.state)) {
+        const bool is_size = address_in_row(Table::Size, key.view()).has_value();
+        if (!is_size && !address_in_row(Table::Chunk, key.view())) continue;
+        for (size_t bit = 0; bit <= 8 * value.size(); ++bit) {
+            std::string flipped = value.str();
+            if (bit < 8 * value.size()) flipped[bit / 8] ^= static_cast<char>(1 << bit % 8);
+            store.state[key] = Bytes::copy(flipped);
+            if (bit == 8 * value.size()) store.state.erase(key);
+            const Verdict verdict = items_of(store, question).at(0);
+            ASSERT_TRUE(verdict == Verdict::Unreadable || (is_size && verdict == Verdict::Named));
+            if (verdict == Verdict::Named) continue;
+            ++unreadable;
+            const Change raise{kPlace, 2, store.era};
+            EXPECT_TRUE(shown(store.run(command_of(Call::Restripe, raise))).contains("CORRUPT"));
+            for (const Row& row : items_of(store, ListRows()))
+                EXPECT_FALSE(row.is_readable());
+        }
+        store.state[key] = value;
+    }
+    EXPECT_GT(unreadable, 100u);
+}
+
 // Returns a command that an upload, a mender, a node or the collector might send now.
 kv::Command draw_command(kv::Store& store, Prng& prng, Judge& written) {
     const auto rows = items_of(store, ListRows());

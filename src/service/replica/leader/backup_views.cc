@@ -69,6 +69,7 @@ private:
             has_stripes_ = true;
             cost_ += stripe->bytes;
         }
+        has_stripes_ |= place && chunk::is_garbled(*place, item.value);
     }
 
     Result<> add(const port::KeyValue& record) {
