@@ -6,6 +6,7 @@ import signal
 
 from _cli import asterias, finished, told
 from _locks import surely
+from _sandbox import tell
 from _tap import PATIENCE, poll
 from _usage import MIB
 
@@ -23,9 +24,9 @@ def set_disks(node, names):
         node.process.send_signal(signal.SIGHUP)
 
 
-def with_disks(cluster):
+def with_disks(cluster, names="ab"):
     for node in cluster.nodes:
-        set_disks(node, "ab")
+        set_disks(node, names)
         node.options = [*node.options, "--config", f"{node.data}.toml"]
     return cluster
 
@@ -79,3 +80,29 @@ def await_fragments(root, count):
 
 def number_of(node):
     return poll(node.status, PATIENCE, "the status")["node"]
+
+
+def with_file(start_cluster, cluster, names):
+    """Starts a cluster of one node with these disks, and returns the node and its files."""
+    (node,) = cluster.nodes
+    set_disks(node, names)
+    node.options = [*node.options, "--config", f"{node.data}.toml"]
+    start_cluster(cluster)
+    coded(node, "copies")
+    return node, upload(node, "k")
+
+
+def mount(cluster, name, options):
+    path = disk(cluster.nodes[0], name)
+    path.mkdir()
+    tell("mount", "-t", "tmpfs", "-o", options, "tmpfs", str(path))
+    cluster.when_ended.append(lambda: path.is_mount() and tell("umount", "--lazy", str(path)))
+    return path
+
+
+def await_states(node, **wanted):
+    def are_reached():
+        disks = told(node, "storage", "status")["disks"]
+        return {one["path"].rpartition("-")[2]: one["state"] for one in disks} == wanted
+
+    poll(are_reached, PATIENCE, f"the disks {wanted}", ignoring=AssertionError)

@@ -137,7 +137,8 @@ node::Options RaftProcess::options() const {
     if (sizes.has_fragments) {
         o.disks = kSimDisks;
         o.striped_bytes_min = 8192;
-        o.sweep_interval = seconds(3);
+        o.sweep_interval = seconds(variant % 2 == 0 ? 3 : 60);
+        o.repair.keep_freed = seconds(variant % 3 * 2);
         o.repair.mode = "on";
     }
     return o;

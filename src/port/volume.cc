@@ -10,6 +10,8 @@ public:
     PlainVolume(Disk& disk, std::string root) : disk_(disk), root_(std::move(root)) {}
 
     Task<Result<>> make_folder(std::string path) override {
+        // The root is created too, because a simulated disk has no operator who would do that.
+        if (path.contains('/')) CO_TRY(co_await disk_.list(parent_of(path)));
         CO_TRY(co_await disk_.create_directories(whole(path)));
         co_return co_await disk_.sync_directory(parent_of(path));
     }
@@ -49,7 +51,16 @@ public:
         }
         co_return Result<>();
     }
+    Task<Result<>> move(std::string from, std::vector<std::string> files, std::string to) override {
+        for (const std::string& file : files) {
+            const auto moved =
+                co_await disk_.rename(whole(from) + "/" + file, whole(to) + "/" + file);
+            if (!moved && moved.error().code != Errc::NotFound) co_return moved;
+        }
+        co_return Result<>();
+    }
     Task<Result<Space>> space() override { return disk_.space(root_); }
+    Task<Result<Mount>> mount() override { co_return Mount(); }
 
 private:
     Task<Result<>> write(std::string path, Bytes content) {

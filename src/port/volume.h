@@ -9,6 +9,12 @@
 
 namespace asterias::port {
 
+// The mount points above a directory. They are absolute paths, or empty if they are not known.
+struct Mount {
+    std::string present{};   // of the file system that has the directory now
+    std::string intended{};  // the nearest one that the machine's table of file systems lists
+};
+
 class Volume {
 public:
     // A crash during store() may leave a file with this suffix.
@@ -28,9 +34,13 @@ public:
     // Returns those of the paths that exist.
     virtual Task<Result<std::vector<std::string>>> find(std::vector<std::string> paths) = 0;
     virtual Task<Result<std::vector<std::string>>> list(std::string folder) = 0;
-    // A missing file is no error. A crash may bring the files back.
+    // Also removes empty folders. A missing file is no error. A crash may bring the files back.
     virtual Task<Result<>> remove(std::vector<std::string> paths) = 0;
+    // Moves files of one folder into another, which exists. Otherwise it is like remove().
+    virtual Task<Result<>> move(std::string from, std::vector<std::string> files,
+                                std::string to) = 0;
     virtual Task<Result<Space>> space() = 0;
+    virtual Task<Result<Mount>> mount() = 0;
 };
 
 }  // namespace asterias::port

@@ -12,15 +12,18 @@ from _fragments import (
     await_census,
     await_finding,
     await_fragments,
+    await_states,
     coded,
     disk,
     expect_files,
     findings,
     fragments,
+    mount,
     number_of,
     set_disks,
     upload,
     with_disks,
+    with_file,
 )
 from _locks import code_of, surely
 from _replicas import await_equal_replicas
@@ -29,32 +32,6 @@ from _sandbox import tell
 from _tap import PATIENCE, poll
 from _usage import MIB
 from botocore.exceptions import ClientError
-
-
-def with_file(start_cluster, cluster, names):
-    """Starts a cluster of one node with these disks, and returns the node and its files."""
-    (node,) = cluster.nodes
-    set_disks(node, names)
-    node.options = [*node.options, "--config", f"{node.data}.toml"]
-    start_cluster(cluster)
-    coded(node, "copies")
-    return node, upload(node, "k")
-
-
-def mount(cluster, name, options):
-    path = disk(cluster.nodes[0], name)
-    path.mkdir()
-    tell("mount", "-t", "tmpfs", "-o", options, "tmpfs", str(path))
-    cluster.when_ended.append(lambda: tell("umount", "--lazy", str(path)))
-    return path
-
-
-def await_states(node, **wanted):
-    def are_reached():
-        disks = told(node, "storage", "status")["disks"]
-        return {one["path"].rpartition("-")[2]: one["state"] for one in disks} == wanted
-
-    poll(are_reached, PATIENCE, f"the disks {wanted}", ignoring=AssertionError)
 
 
 @pytest.mark.namespaces

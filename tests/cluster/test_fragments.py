@@ -9,7 +9,7 @@ import _disk
 import pytest
 from _background import Child, beside, counts_until
 from _backup import done, resp
-from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, finished, line_of, told
+from _cli import CHECK_FAILED, DONE, REFUSED, USAGE, asterias, await_why, finished, line_of, told
 from _cluster import Cluster, kill_together
 from _fragments import (
     await_census,
@@ -171,6 +171,8 @@ def test_a_file_sets_the_code_and_the_scrub_rebuilds_what_nobody_reads(start_clu
     good = path.read_bytes()
     path.write_bytes(bytes([good[0] ^ 1]) + good[1:])
     poll(lambda: path.read_bytes() == good, PATIENCE, "the rebuilt fragment")
+    await_why(node, DONE, f"node {number_of(other)}: the disk {other.data} had 1 damaged")
+    assert other.metric("asterias_file_damaged_fragments_total") == 1
 
 
 def test_verify_reads_the_fragments(cluster, node):

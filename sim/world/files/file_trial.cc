@@ -324,6 +324,8 @@ void FileTrial::disturb_fragments() {
         launch(&FileTrial::change_code);
     else if (kind == 6 && world_.roster == "fixed")
         audit_.wipe_disk();
+    else if (kind < (audit_.are_swapped() ? 11 : 8) && world_.roster == "fixed")
+        audit_.swap_disks();
 }
 
 port::Task<> FileTrial::change_code(edge::Files& files) {
@@ -334,6 +336,7 @@ port::Task<> FileTrial::change_code(edge::Files& files) {
 }
 
 std::string FileTrial::await_repairs() {
+    if (audit_.are_swapped()) audit_.swap_disks();
     for (const uint32_t machine : running())
         cluster_.process(machine)->use_node(
             [](node::Node& node) { return FragmentAudit::set_disks(node, kSimDisks); });

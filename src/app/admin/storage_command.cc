@@ -31,7 +31,7 @@ AdminReply answer_storage_set(const AdminTarget& target, const Arguments& argume
 std::string census_text(const fragment::Status& status) {
     const fragment::Census& census = status.census;
     std::string text;
-    if (census.survives)
+    if (census.survives && status.counted)
         text += "Fragments hold " + size_text(census.bytes) + " of files in " +
                 size_text(census.stored_bytes) +
                 (census.unreadable_bytes ? ". The readable ones" : ". These files") + " survive " +
@@ -44,7 +44,16 @@ std::string census_text(const fragment::Status& status) {
     if (status.converting)
         text += "Files are being checked against the codes of their buckets, and converted.\n";
     if (!status.counted)
-        text += "A node or disk has changed, and the fragments are being counted again.\n";
+        text +=
+            "A node or disk has changed, and the fragments are being counted again. It is not "
+            "known yet how many failures the files survive.\n";
+    uint64_t set_aside = 0;
+    for (const fragment::DiskReport& disk : status.disks)
+        set_aside += disk.set_aside_bytes;
+    if (set_aside > 0)
+        text += size_text(set_aside) +
+                " of freed fragments are set aside for the time keep-freed, "
+                "or until a disk needs the room.\n";
     if (status.obstacle) text += "The work waits, because " + *status.obstacle + ".\n";
     if (census.unreadable_bytes > 0)
         text += size_text(census.unreadable_bytes) +
@@ -65,7 +74,8 @@ void print_storage(const json::Value& reply, const Arguments&) {
         if (disk.path.empty())
             disks.push_back({std::to_string(disk.node), "-", disk.state, "-", "-"});
         else
-            disks.push_back({std::to_string(disk.node), disk.path, disk.state,
+            disks.push_back({std::to_string(disk.node), disk.path,
+                             disk.refused ? "refused" : disk.state + (disk.slow ? ", slow" : ""),
                              size_text(disk.total_bytes), size_text(disk.available_bytes)});
     std::string text = status.buckets.empty() ? "No bucket has a code.\n" : table_text(buckets);
     if (!status.disks.empty()) text += "\n" + table_text(disks) + "\n";

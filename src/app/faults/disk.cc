@@ -89,7 +89,11 @@ public:
     Task<Result<>> remove(std::vector<std::string> paths) override {
         return inner_->remove(std::move(paths));
     }
+    Task<Result<>> move(std::string from, std::vector<std::string> files, std::string to) override {
+        return inner_->move(std::move(from), std::move(files), std::move(to));
+    }
     Task<Result<port::Space>> space() override { return device_.filled(inner_->space()); }
+    Task<Result<port::Mount>> mount() override { return inner_->mount(); }
 
 private:
     const Device& device_;

@@ -18,7 +18,7 @@ struct FragmentUse {
     WIRE_FIELDS(survives, vacated)
 };
 
-// A call between nodes. Its answer is empty unless a disk has failed, or has damaged fragments.
+// A call between nodes. Its answer is empty only if the node has all its fragments, on sound disks.
 inline constexpr std::string_view kDiskFaultsCall = "fragment-faults";
 
 inline std::optional<FragmentUse> fragment_use_of(const Catalogue& catalogue) {

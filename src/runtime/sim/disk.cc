@@ -299,6 +299,33 @@ void DiskImage::assign(const DiskImage& other) {
     next_write_ = std::max(next_write_, other.next_write_);
 }
 
+void DiskImage::exchange(DiskImage& other, const std::string& directory) {
+    const auto is_below = [&](const std::string& path) {
+        return path == directory || path.starts_with(directory + "/");
+    };
+    const auto take_out = [&](DiskImage& image) {
+        std::pair<Names, std::set<std::string>> taken;
+        for (const auto& [path, inode] : image.names_)
+            if (is_below(path)) {
+                inode->sync_through(UINT64_MAX);
+                taken.first.emplace(path, inode);
+            }
+        std::ranges::copy_if(image.directories_, std::inserter(taken.second, taken.second.end()),
+                             is_below);
+        for (Names* names : {&image.names_, &image.durable_names_})
+            std::erase_if(*names, [&](const auto& name) { return is_below(name.first); });
+        std::erase_if(image.directories_, is_below);
+        std::erase_if(image.unsynced_ops_, [&](const DirectoryOp& op) { return is_below(op.to); });
+        return taken;
+    };
+    const auto own = take_out(*this), others = take_out(other);
+    for (const auto& [image, taken] : {std::pair(this, &others), std::pair(&other, &own)}) {
+        image->names_.insert(taken->first.begin(), taken->first.end());
+        image->durable_names_.insert(taken->first.begin(), taken->first.end());
+        image->directories_.insert(taken->second.begin(), taken->second.end());
+    }
+}
+
 uint64_t DiskImage::used_bytes() const {
     uint64_t used = 0;
     for (const Inode* inode : inodes())

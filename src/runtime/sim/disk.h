@@ -100,6 +100,8 @@ public:
     uint64_t writes_since_lie() const { return lie_ ? lie_->writes_since : 0; }
     // Becomes what a backup of `other` holds, made while nobody uses it: all durable.
     void assign(const DiskImage& other);
+    // Swaps all that lies below `directory` with another image. What moves becomes durable.
+    void exchange(DiskImage& other, const std::string& directory);
     // Writes that a power loss now could take, and sectors that a failed sync left behind.
     uint64_t unsynced_writes() const;
 

@@ -335,7 +335,7 @@ Feature file_feature() {
                 "Delete these files, and upload them again or take them from a backup. "
                 "In a bucket with versions, delete the named version with --version-id.",
             .find_locked = find_locked_buckets,
-            .find_spreads = all_in_groups,
+            .find_spreads = fragment::find_spreads,
             .call = kMasterKeysCall,
             .answer = answer_master_keys};
 }

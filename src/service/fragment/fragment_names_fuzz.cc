@@ -1,7 +1,8 @@
-// The names of files, codes, stripes, and the messages between nodes.
+// The names of files, codes, stripes, the inventory, and the messages between nodes.
 #include <cstdlib>
 
-#include "service/fragment/names.h"
+#include "service/fragment/inventory.h"
+#include "service/fragment/shapes.h"
 
 using namespace asterias;
 
@@ -22,5 +23,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     }
     if (const auto message = fragment::message_in<fragment::ToLoad>(data)) message->part.of(data);
     std::ignore = fragment::message_in<fragment::Names>(data);
+    std::ignore = fragment::message_in<fragment::ToReport>(data);
+    std::ignore = fragment::inventory_in(data);
+    if (const auto inventory = members::decode<fragment::Inventory>(data);
+        inventory && !fragment::inventory_in(seal(*inventory)))
+        std::abort();
+    if (const auto written = members::decode<fragment::WrittenShape>(data);
+        written && written->shape.is_valid())
+        std::ignore = fragment::assess({{written->shape, {}}},
+                                       {{written->shape.group, {{{NodeId(1)}, {NodeId(2)}}}}}, {});
     return 0;
 }

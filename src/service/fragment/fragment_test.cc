@@ -2,8 +2,8 @@
 
 #include "base/prng.h"
 #include "service/fragment/erasure.h"
-#include "service/fragment/names.h"
-#include "service/fragment/plan.h"
+#include "service/fragment/inventory.h"
+#include "service/fragment/shapes.h"
 
 namespace asterias::fragment {
 namespace {
@@ -84,7 +84,7 @@ TEST(Plans, AFragmentMovesUntilItsStripeSurvivesARegion) {
     chunk::Stripe stripe{.code = {2, 1}, .wanted = {2, 1}};
     stripe.fragments = {{NodeId(1)}, {NodeId(2)}, {NodeId(3)}};
     const std::vector<bool> is_there(3, true);
-    EXPECT_EQ(plan_for({.stripe = stripe}, is_there, {2, 1}, all).step, Plan::Step::None);
+    EXPECT_EQ(plan_for({.stripe = stripe}, is_there, {2, 1}, all).step, Plan::Step::Rebuild);
     stripe.fragments[0].node = plan_for({.stripe = stripe}, is_there, {2, 1}, all, goal).targets[0];
     EXPECT_GE(stripe.fragments[0].node, NodeId(4));
     EXPECT_EQ(plan_for({.stripe = stripe}, is_there, {2, 1}, all, goal).step, Plan::Step::None);
@@ -111,6 +111,72 @@ TEST(Plans, ACodeIsNarrowedOnlyAtTheLastMarginAndWidenedAgain) {
     EXPECT_EQ(plan_of({2, 1}, {2, 1}, 1, with_first(nodes(3), Lost)).step, Recode);
     EXPECT_EQ(plan_of({4, 2}, {4, 2}, 1, with_first(nodes(6), Lost)).step, None);
     EXPECT_EQ(plan_of({1, 1}, {2, 1}, 0, nodes(3)).step, Recode);
+}
+
+TEST(Plans, ANarrowerCodeLeavesOutTheNodeWithoutADisk) {
+    auto targets = plan_of({2, 1}, {2, 1}, 1, with_first(nodes(3), Up)).targets;
+    std::ranges::sort(targets);
+    EXPECT_EQ(targets, (std::vector{NodeId(2), NodeId(3)}));
+}
+
+TEST(Plans, OnlyACodeThatFreesSpaceUsesTheReserve) {
+    Holders all = with_first(nodes(3), Up);
+    all[0].has_reserve = true;
+    const Plan shrinking = plan_of({1, 1}, {2, 1}, 0, all);
+    EXPECT_TRUE(shrinking.step == Recode && shrinking.replaces && shrinking.targets.size() == 3);
+    EXPECT_FALSE(plan_of({2, 1}, chunk::kWholeCopies, 0, all).replaces);
+}
+
+TEST(Plans, ASlowNodeIsChosenLastAndManyNodesGiveFewShapes) {
+    Holders all = nodes(40);
+    all[0].is_slow = true;
+    std::set<std::vector<NodeId>> sets;
+    for (uint64_t blob = 0; blob < 3000; ++blob)
+        sets.insert(choose(all, {blob, 0}, {2, 1}));
+    EXPECT_LE(sets.size(), 2048u);
+    for (const auto& set : sets)
+        EXPECT_EQ(std::ranges::count(set, NodeId(1)), 0);
+}
+
+Assessment assessed(const Holders& holders, std::vector<NodeId> lacking,
+                    const std::set<NodeId>& uncounted) {
+    const Shape shape{GroupId(5), 2, 2, 1, {NodeId(1), NodeId(2), NodeId(3)}, std::move(lacking)};
+    return assess({{shape, {100, 150, {7}}}}, {{GroupId(5), {holders}}}, uncounted);
+}
+
+TEST(Shapes, ANodeThatIsNotCountedYetIsNotReliedOnAndNotGivenUp) {
+    EXPECT_EQ(assessed(nodes(3), {}, {}).census.survives, 1u);
+    const auto [census, spreads] = assessed(nodes(3), {}, {NodeId(2), NodeId(3)});
+    EXPECT_EQ(census.survives, 0u);
+    EXPECT_EQ(census.unreadable_bytes + census.degraded_bytes, 0u);
+    EXPECT_EQ(spreads.at(0).holders, std::vector{NodeId(1)});
+}
+
+TEST(Shapes, GapsAndAbsentNodesAddUp) {
+    const Census one = assessed(nodes(3), {NodeId(2)}, {}).census;
+    EXPECT_TRUE(one.survives == 0u && one.degraded_bytes == 100 && one.bytes_left == 100);
+    const Census two = assessed(with_first(nodes(3), Down), {NodeId(2)}, {}).census;
+    EXPECT_EQ(two.unreadable_blobs, std::vector<uint64_t>{7});
+    EXPECT_EQ(two.lacking_nodes, (std::vector<uint64_t>{1, 2}));
+}
+
+TEST(Inventories, ADamagedOneIsNone) {
+    const Bytes stored = seal({{{"/mnt/a", Bytes::literal("mark"), "/mnt"}}, true});
+    EXPECT_EQ(inventory_in(stored).value().disks.at(0).mount, "/mnt");
+    for (size_t at = 0; at < stored.size(); ++at) {
+        std::string flipped = stored.str();
+        flipped[at] ^= 1;
+        EXPECT_FALSE(inventory_in(Bytes::copy(flipped)) || inventory_in(stored.slice(0, at)));
+    }
+}
+
+TEST(Inventories, AnEmptyMountPointAndAForeignDiskAreRefused) {
+    const DiskRecord known{.mount = "/mnt/a", .foreign = {"fragments-1-2"}};
+    EXPECT_FALSE(refusal_of({"/mnt/a", "/mnt/a"}, {"fragments-1-2"}, known));
+    EXPECT_FALSE(refusal_of({"/mnt/a/new", "/"}, {}, known));
+    EXPECT_EQ(refusal_of({"/", "/"}, {}, known), "nothing is mounted at /mnt/a");
+    EXPECT_EQ(refusal_of({"/mnt", "/mnt/b"}, {}, {}), "nothing is mounted at /mnt/b");
+    EXPECT_TRUE(refusal_of({"/mnt/a", ""}, {"fragments-1-3"}, known));
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "service/fragment/keeper.h"
 
 #include "base/mutant.h"
+#include "service/cluster/repair/second_opinion.h"
 #include "service/node/shard/node_shard.h"
 #include "service/node/shard/shard_stream.h"
 
@@ -9,13 +10,20 @@ namespace {
 
 constexpr Duration kSweepPause = milliseconds(500), kSweepRetry = seconds(2);
 constexpr Duration kOfferTime = seconds(30);  // longer than any change of a stripe should take
-constexpr size_t kBlobsOfSweep = 64, kMissingKept = 256;
+constexpr size_t kBlobsOfSweep = 64, kMissingKept = 256, kGivenUpKept = 10'000;
 
-std::vector<GroupId> chunk_groups_of(const catalogue::Catalogue& known) {
-    std::vector<GroupId> groups;
-    for (const catalogue::Keyspace& keyspace : known.keyspaces)
-        if (kv::is_chunks(keyspace.facet())) groups.push_back(keyspace.group());
-    return groups;
+kv::Command question_about(const std::vector<Name>& names) {
+    chunk::Judge question;
+    for (const Name& name : names)
+        question.fragments.push_back({name.place, name.fragment});
+    return chunk_call(chunk::Call::Judge, question);
+}
+
+Result<std::vector<chunk::Verdict>> verdicts_in(const kv::Reply& reply, size_t count) {
+    if (reply.kind != kv::Reply::Kind::Bulk) return fail(Errc::Unavailable, reply.text.str());
+    auto verdicts = TRY(message_in<chunk::Judge::Answer>(reply.text)).items;
+    if (verdicts.size() != count) return fail(Errc::Unavailable, "verdicts are missing");
+    return verdicts;
 }
 
 }  // namespace
@@ -96,14 +104,10 @@ port::Task<Result<>> Keeper::judge(DiskPtr disk, std::vector<Name> names) {
     if (access_.catalogue()->has_removed(dead.group)) {
         dead.names = std::move(names);
     } else {
-        chunk::Judge question;
-        for (const Name& name : names)
-            question.fragments.push_back({name.place, name.fragment});
-        const auto judged = CO_TRY(
-            co_await ask_group(access_, dead.group, chunk_call(chunk::Call::Judge, question)));
-        const auto verdicts = CO_TRY(message_in<chunk::Judge::Answer>(judged.reply.text)).items;
-        if (verdicts.size() != names.size())
-            co_return fail(Errc::Unavailable, "verdicts are missing");
+        const auto judged = CO_TRY(co_await ask_group(access_, dead.group, question_about(names)));
+        const auto verdicts = CO_TRY(verdicts_in(judged.reply, names.size()));
+        if (std::ranges::count(verdicts, chunk::Verdict::Unreadable) > 0)
+            node::suspect_replicas(access_, dead.group);
         for (size_t i = 0; i < names.size(); ++i) {
             if (verdicts[i] == chunk::Verdict::Dead ||
                 (MUTANT(fragment_freed_early) && verdicts[i] != chunk::Verdict::Named))
@@ -113,6 +117,8 @@ port::Task<Result<>> Keeper::judge(DiskPtr disk, std::vector<Name> names) {
             else
                 offered_since_.erase(names[i].fragment.nonce);
         }
+        if (!dead.names.empty() && !MUTANT(fragment_freed_early))
+            dead.names = CO_TRY(co_await confirm(std::move(dead.names), judged.evidence));
         if (dead.names.empty()) co_return Result<>();
         kv::Command count{.op = kv::Op::Backup};
         count.number = std::to_underlying(kv::NodeStep::CountViews);
@@ -128,6 +134,22 @@ port::Task<Result<>> Keeper::judge(DiskPtr disk, std::vector<Name> names) {
     }
     condemned_.push_back(std::move(dead));
     co_return Result<>();
+}
+
+// Returns the fragments that a second replica takes for dead too. A dead fragment stays dead, so a
+// replica that has applied as much as the first cannot disagree unless one of them is damaged.
+port::Task<Result<std::vector<Name>>> Keeper::confirm(std::vector<Name> dead,
+                                                      execute::Evidence first) {
+    const GroupId group = dead.front().group;
+    const auto second =
+        CO_TRY(co_await node::ask_second_replica(access_, group, question_about(dead), first));
+    if (!second) co_return dead;
+    const auto verdicts = CO_TRY(verdicts_in(*second, dead.size()));
+    std::vector<Name> agreed;
+    for (size_t i = 0; i < dead.size(); ++i)
+        if (verdicts[i] == chunk::Verdict::Dead) agreed.push_back(dead[i]);
+    if (agreed.size() < dead.size()) node::suspect_replicas(access_, group);
+    co_return agreed;
 }
 
 // The change that was to name the fragment has probably failed. A new generation settles that.
@@ -154,55 +176,77 @@ port::Task<> Keeper::free_released() {
         }
         // A recovery may have taken the group back to a stripe that names them.
         if (dead.era == era_of(*access_.catalogue()))
-            std::ignore = co_await disks_.remove(dead.disk, std::move(dead.names));
+            std::ignore = co_await disks_.discard(dead.disk, std::move(dead.names));
         else
             schedule(dead.names.front().folder(), {access_.now()});
     }
+}
+
+// The reader may have an outdated stripe, so the group is asked about the fragment again.
+port::Task<std::optional<Bytes>> Keeper::take_back(Name name) {
+    auto content = co_await disks_.load_set_aside(name);
+    if (!content) co_return content;
+    const ToStore copy{name, *content, false, true};
+    if (co_await disks_.store(copy)) note_garbage({name.group, {name.place.blob}});
+    co_return content;
 }
 
 // --- draining ------------------------------------------------------------------------------------
 
 port::Task<> Keeper::run_drains() {
     for (; !access_.closing(); co_await access_.pause(seconds(1)))
-        for (const DiskPtr& disk : disks_.to_drain()) {
-            if (disk->writes > 0) continue;
-            const bool has_failed = !disk->works();
-            const auto found = co_await drain(disk, has_failed);
-            if (found && has_failed) {
-                disk->is_copied = true;
-                disks_.note_loss();
-            } else if (found == size_t{0} && disk->writes == 0) {
-                disks_.forget(disk);
-            }
-        }
+        for (const DiskPtr& disk : disks_.to_drain())
+            if (disk->writes == 0) std::ignore = co_await drain(disk);
 }
 
-// Returns the number of fragments that the disk had. A disk that has failed keeps its files.
-port::Task<Result<size_t>> Keeper::drain(DiskPtr disk, bool has_failed) {
-    size_t found = 0;
+// A disk that has failed keeps its files, and so does one that shares files with another disk.
+port::Task<Result<>> Keeper::drain(DiskPtr disk) {
+    const bool has_failed = !disk->works();
+    bool keeps_files = has_failed, was_empty = true;
+    if (!has_failed) keeps_files = CO_TRY(co_await disks_.overlaps(disk));
+    const auto has_changed = [&] {
+        return disk->works() == has_failed || (disk->is_listed && !has_failed) || access_.closing();
+    };
     const auto folders = CO_TRY(co_await disks_.folders_on(disk));
     for (const Folder& folder : folders) {
         const auto names = CO_TRY(co_await disks_.names_in(disk, folder));
-        found += names.size();
-        Bytes is_elsewhere;
-        if (has_failed) is_elsewhere = CO_TRY(co_await disks_.find(names));
-        for (size_t i = 0; i < names.size(); ++i) {
-            if (disk->works() == has_failed || (disk->is_listed && !has_failed) ||
-                access_.closing())
-                co_return fail(Errc::Cancelled, "the disk has changed");
-            if (has_failed && is_elsewhere[i] == 1) continue;
-            const auto content = co_await disks_.load_from(disk, names[i]);
-            if (!content && content.error().code == Errc::NotFound) {
-                note_missing(names[i]);
-                continue;
-            }
-            const ToStore copy{names[i], CO_TRY(content)};
-            CO_TRY(co_await disks_.store(copy, disk));
-            if (!has_failed) CO_TRY(co_await disks_.remove(disk, std::vector(1, names[i])));
+        for (const Name& name : names) {
+            if (has_changed()) co_return fail(Errc::Cancelled, "the disk has changed");
+            keeps_files |= !CO_TRY(co_await move_off(disk, name, keeps_files));
         }
+        was_empty &= names.empty();
         if (!names.empty()) schedule(folder, {access_.now()});
     }
-    co_return found;
+    if (has_changed() || disk->writes > 0) co_return Result<>();
+    if (has_failed) {
+        disk->is_copied = true;
+        disks_.note_loss();
+    } else if (keeps_files) {
+        disks_.forget(disk);
+    } else if (was_empty) {
+        disks_.retire(disk);
+    }
+    co_return Result<>();
+}
+
+port::Task<Result<bool>> Keeper::move_off(DiskPtr disk, Name name, bool keeps_source) {
+    const std::vector one(1, name);
+    if (keeps_source && CO_TRY(co_await disks_.find(one, disk))[0] == 1) co_return true;
+    const auto content = co_await disks_.load_from(disk, name);
+    if (!content && content.error().code == Errc::NotFound) {
+        note_missing(name);
+        co_return true;
+    }
+    ToStore copy{name, CO_TRY(content)};
+    CO_TRY(co_await disks_.store(copy, disk));
+    CO_TRY(co_await disks_.load(name, false, disk));
+    if (keeps_source) co_return true;
+    CO_TRY(co_await disks_.discard(disk, one));
+    if (const auto flags = co_await disks_.find(one, disk); flags && (*flags)[0] == 1)
+        co_return true;
+    copy.replaces = true;
+    if (!co_await disks_.store(copy, disk)) disks_.note_loss();
+    co_return false;
 }
 
 // --- damage --------------------------------------------------------------------------------------
@@ -241,33 +285,42 @@ port::Task<Result<>> Keeper::scrub(DiskPtr disk) {
 }
 
 void Keeper::note_missing(const Name& name) {
-    if (missing_.size() >= kMissingKept || !options_.repairs()) return disks_.note_loss();
+    if (disks_.is_whole() || given_up_.size() >= kGivenUpKept) given_up_.clear();
+    if (given_up_.contains(name.fragment.nonce)) return;
+    if (missing_.size() >= kMissingKept || !options_.repairs()) {
+        given_up_.insert(name.fragment.nonce);
+        return disks_.note_loss();
+    }
     if (missing_.emplace(name.fragment.nonce, name).second && missing_.size() == 1 &&
         !access_.closing())
         access_.scope().spawn("fragment.rebuild", rebuild_missing());
 }
 
-// What this node cannot rebuild now is left to the mender, which then looks at all stripes.
+// What this node cannot rebuild now is left to the mender, which then looks up all its fragments.
 port::Task<> Keeper::rebuild_missing() {
     while (!missing_.empty() && !access_.closing()) {
         const Name name = missing_.begin()->second;
         if (!co_await rebuild(name)) {
-            disks_.note_loss();
-            // Otherwise two nodes that lack fragments of one chunk would keep each other busy.
-            co_await access_.pause(kSweepRetry);
+            for (const auto& [nonce, left] : missing_)
+                given_up_.insert(nonce);
             missing_.clear();
+            disks_.note_loss();
         }
         missing_.erase(name.fragment.nonce);
     }
+    is_mending_ = false;
 }
 
 port::Task<Result<>> Keeper::rebuild(Name name) {
     const chunk::ListRows one{name.place, true, 1};
     const auto rows = CO_TRY(co_await list_rows(access_, name.group, one)).items;
-    if (rows.empty() || verdict_on(name.fragment, rows[0], false) != chunk::Verdict::Named)
-        co_return Result<>();
+    if (rows.empty() || rows[0].place.index != name.place.index) co_return Result<>();
+    if (!rows[0].is_readable())
+        co_return fail(Errc::Corrupt, "the record of a chunk is unreadable");
+    if (verdict_on(name.fragment, rows[0], false) != chunk::Verdict::Named) co_return Result<>();
+    is_mending_ = true;
     const chunk::Stripe& stripe = rows[0].stripe.value();
-    Plan plan{Plan::Step::Rebuild};
+    Plan plan{.step = Plan::Step::Rebuild, .replaces = true};
     for (const chunk::Fragment& fragment : stripe.fragments)
         plan.targets.push_back(fragment == name.fragment ? fragment.node : NodeId());
     co_return co_await stripes_.carry_out(name.group, rows[0], std::move(plan), stripe.wanted);

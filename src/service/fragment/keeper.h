@@ -2,9 +2,10 @@
 // the dead ones, drains disks, reads all fragments now and then, and rebuilds damaged ones.
 // A fragment is freed only if all of this holds (docs/internals/adr/0114-fragments.md):
 // 1. Its group has answered a linearizable read with Verdict::Dead, or was removed.
-// 2. After that answer, the group's leader had no view of a backup open.
-// 3. The readers of the stream have passed that answer, or too many bytes wait for them.
-// Only the first is needed for safety. Without the others, a backup would have to begin again.
+// 2. A second replica agrees, if the group has one.
+// 3. After that answer, the group's leader had no view of a backup open.
+// 4. The readers of the stream have passed that answer, or too many bytes wait for them.
+// Without the last two, a backup would have to begin again. A freed fragment is only set aside.
 // Threading: shard 0.
 #pragma once
 
@@ -29,6 +30,10 @@ public:
     void note_garbage(const Blobs& blobs);
     // The fragment was asked for, and is missing or damaged.
     void note_missing(const Name& name);
+    // Returns the fragment if it was set aside, and tries to store it again.
+    port::Task<std::optional<Bytes>> take_back(Name name);
+    // Whether a fragment that a stripe names is missing, and waits for this node to rebuild it.
+    bool is_mending() const { return is_mending_; }
 
 private:
     using DiskPtr = Disks::DiskPtr;
@@ -48,10 +53,13 @@ private:
     port::Task<> run_sweeps();
     port::Task<Result<>> sweep(Folder folder, std::set<uint64_t> blobs);
     port::Task<Result<>> judge(DiskPtr disk, std::vector<Name> names);
+    port::Task<Result<std::vector<Name>>> confirm(std::vector<Name> dead, execute::Evidence first);
     port::Task<> withdraw_offer(Name name);
     port::Task<> free_released();
     port::Task<> run_drains();
-    port::Task<Result<size_t>> drain(DiskPtr disk, bool has_failed);
+    port::Task<Result<>> drain(DiskPtr disk);
+    // Returns false if the fragment's two places have proved to be one file.
+    port::Task<Result<bool>> move_off(DiskPtr disk, Name name, bool keeps_source);
     port::Task<> run_scrubs();
     port::Task<Result<>> scrub(DiskPtr disk);
     port::Task<> rebuild_missing();
@@ -67,6 +75,8 @@ private:
     uint64_t condemned_bytes_ = 0;
     std::map<uint64_t, Instant> offered_since_;  // by nonce
     std::map<uint64_t, Name> missing_;           // by nonce
+    std::set<uint64_t> given_up_;                // the nonces whose loss the inventory has
+    bool is_mending_ = false;
 };
 
 }  // namespace asterias::fragment

@@ -1,5 +1,5 @@
 module(WARM
-       COLD check mender keeper status
+       COLD aside census check inventory mender keeper status
        DEPS base wire wire/admin port core/catalogue core/placement core/session core/site
             core/store core/stream
             facet/chunk facet/file service/execute service/rpc service/node/shard service/cluster

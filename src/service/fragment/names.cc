@@ -7,6 +7,16 @@
 #include "wire/text.h"
 
 namespace asterias::fragment {
+namespace {
+
+// Version 0.4 sends and reads only the name.
+struct Head {
+    Name name{};
+    bool replaces = false;
+    WIRE_FIELDS(name, replaces)
+};
+
+}  // namespace
 
 Folder Folder::of(GroupId group, uint64_t blob) {
     return {group, stable_hash(big_endian(blob)) % kOfGroup};
@@ -32,12 +42,11 @@ std::optional<Name> Name::of_file(Folder folder, std::string_view file, NodeId h
     return name;
 }
 
-std::string Name::path() const {
+std::string Name::file() const {
     const uint64_t numbers[] = {place.blob,     place.index,       fragment.generation,
                                 fragment.nonce, fragment.checksum, bytes};
-    return folder().text() + "/" + join_text(numbers, "-", [](uint64_t number) {
-               return wire::zero_padded(number, 1, 16);
-           });
+    return join_text(numbers, "-",
+                     [](uint64_t number) { return wire::zero_padded(number, 1, 16); });
 }
 
 bool Name::matches(const Bytes& content) const {
@@ -45,17 +54,17 @@ bool Name::matches(const Bytes& content) const {
 }
 
 Bytes ToStore::head() const {
-    return wire::Writer().bytes(members::encode(name)).u8(is_new ? 1 : 0).take();
+    return wire::Writer().bytes(members::encode(Head{name, replaces})).u8(is_new ? 1 : 0).take();
 }
 
 Result<ToStore> ToStore::in(const Bytes& payload) {
     wire::Reader reader(payload);
-    const Name name = TRY(message_in<Name>(reader.bytes()));
+    const auto [name, replaces] = TRY(message_in<Head>(reader.bytes()));
     const bool is_new = reader.u8() == 1;
     const Bytes content = reader.bytes();
     if (!reader.ok() || content.size() != name.bytes || name.bytes > chunk::kStoredBytesMost)
         return fail(Errc::InvalidArgument, "a fragment does not match its name");
-    return ToStore{name, content, is_new};
+    return ToStore{name, content, is_new, replaces};
 }
 
 }  // namespace asterias::fragment

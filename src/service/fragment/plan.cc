@@ -6,6 +6,8 @@
 namespace asterias::fragment {
 namespace {
 
+constexpr uint64_t kPreferences = 2048;
+
 size_t count_with(const Holders& holders, bool Holder::* property) {
     return static_cast<size_t>(std::ranges::count(holders, true, property));
 }
@@ -35,6 +37,10 @@ placement::Misfit misfit_of(const Goal& goal, chunk::Code code, const Holder& ho
 void find_better_target(const chunk::Row& row, const Holders& holders, const Goal& goal,
                         std::vector<NodeId>& targets) {
     const chunk::Stripe& stripe = row.stripe.value();
+    const auto differs = [&holders](const Holder& one) {
+        return one.zone != holders[0].zone || one.region != holders[0].region;
+    };
+    if (std::ranges::none_of(holders, differs)) return;
     for (size_t i = 0; i < targets.size(); ++i) {
         std::vector<NodeId> staying;
         for (const chunk::Fragment& fragment : stripe.fragments)
@@ -65,9 +71,19 @@ bool find_targets(const chunk::Row& row, const std::vector<bool>& is_there, cons
     const auto spares = choose(holders, row.place, row.stripe.value().code, goal, staying);
     for (size_t i = 0; i < spares.size(); ++i)
         targets[homeless[i]] = spares[i];
-    if (goal != Goal() && homeless.empty() && std::ranges::count(is_there, false) == 0)
+    if (homeless.empty() && std::ranges::count(is_there, false) == 0)
         find_better_target(row, holders, goal, targets);
     return spares.size() == homeless.size();
+}
+
+// A full node can take part in a code with smaller fragments than the one that it has.
+Holders for_shrinking(Holders holders, const chunk::Row& row, const std::vector<bool>& is_there,
+                      chunk::Code next) {
+    for (size_t i = 0; i < is_there.size() && next.data > row.stripe.value().code.data; ++i)
+        for (Holder& holder : holders)
+            if (is_there[i] && holder.node == row.stripe.value().fragments[i].node)
+                holder.accepts |= holder.has_reserve;
+    return holders;
 }
 
 }  // namespace
@@ -76,14 +92,16 @@ std::vector<NodeId> choose(const Holders& holders, chunk::ChunkAddress place, ch
                            const Goal& goal, const std::vector<NodeId>& taken) {
     std::vector<placement::Place> others = places_of(holders, taken);
     std::vector<std::pair<uint64_t, const Holder*>> free;
-    const std::string seed = big_endian(place.blob) + big_endian(place.index);
+    const std::string seed =
+        big_endian(stable_hash(big_endian(place.blob) + big_endian(place.index)) % kPreferences);
     for (const Holder& holder : holders)
         if (holder.accepts && std::ranges::count(taken, holder.node) == 0)
             free.emplace_back(stable_hash(seed + big_endian(holder.node.value)), &holder);
     std::vector<NodeId> chosen;
     while (taken.size() + chosen.size() < code.width() && !free.empty()) {
         const auto best = std::ranges::min_element(free, {}, [&](const auto& one) {
-            return std::pair(misfit_of(goal, code, *one.second, others), one.first);
+            return std::tuple(misfit_of(goal, code, *one.second, others), one.second->is_slow,
+                              one.first);
         });
         chosen.push_back(best->second->node);
         others.push_back({best->second->region, best->second->zone});
@@ -105,18 +123,28 @@ Plan plan_for(const chunk::Row& row, const std::vector<bool>& is_there, chunk::C
         wanted.within(std::max<size_t>(count_with(holders, &Holder::is_active), 1));
     Plan plan{.code = possible_code(holders, wanted)};
     plan.margin = static_cast<int>(std::ranges::count(is_there, true)) - present.data;
-    plan.is_degraded = row.stripe && plan.margin < ideal.parity;
+    plan.promised = ideal.parity;
     if (plan.margin < 0) return plan;
-    if (present != ideal && plan.code == ideal) plan.step = Plan::Step::Recode;
-    if (!row.stripe || plan.step == Plan::Step::Recode) return plan;
+    const auto recode = [&](chunk::Code code, const Holders& nodes) {
+        plan.step = Plan::Step::Recode;
+        plan.code = code;
+        plan.targets = choose(nodes, row.place, code, goal);
+        return plan;
+    };
+    if (present != ideal) {
+        if (plan.code == ideal) return recode(ideal, holders);
+        const Holders more = for_shrinking(holders, row, is_there, ideal);
+        plan.replaces = possible_code(more, wanted) == ideal;
+        if (plan.replaces) return recode(ideal, more);
+    }
+    if (!row.stripe) return plan;
     plan.targets.resize(is_there.size());
     const bool are_all_placed = find_targets(row, is_there, holders, goal, plan.targets);
     const bool has_target = std::ranges::count(plan.targets, NodeId()) < std::ssize(plan.targets);
     if (has_target || row.stripe->wanted != wanted)
         plan.step = Plan::Step::Rebuild;
     else if (!are_all_placed && plan.margin == 0 && plan.code.parity > 0)
-        plan.step =
-            Plan::Step::Recode;  // a narrower code takes more space, so it is the last resort
+        return recode(plan.code, holders);  // this takes more space, so it is the last resort
     return plan;
 }
 

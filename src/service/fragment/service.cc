@@ -1,5 +1,6 @@
 #include "service/fragment/service.h"
 
+#include "base/ascii.h"
 #include "base/mutant.h"
 #include "core/catalogue/fragments.h"
 #include "core/session/effects.h"
@@ -33,16 +34,18 @@ port::Task<> without_result(port::Task<Result<>> task) { std::ignore = co_await 
 Service::Service(node::ClusterServices& cluster, Registry& registry, Log log)
     : access_(cluster.access()),
       calls_(access_.scope(), kFragmentCallsMax),
-      disks_(access_, log),
+      disks_(access_, cluster.repairs().options(), registry, log),
       stripes_(access_, registry, std::bind_front(&Service::store, this)),
       keeper_(access_, disks_, stripes_, cluster.repairs().options()),
-      mender_(cluster, stripes_) {
+      census_(cluster, stripes_),
+      mender_(cluster, stripes_, census_) {
     calls_.add(kStoreCall, std::bind_front(&Service::answer_store, this));
     calls_.add(kLoadCall, std::bind_front(&Service::answer_load, this));
     calls_.add(kFindCall, std::bind_front(&Service::answer_find, this));
     calls_.add(kSweepCall, std::bind_front(&Service::answer_sweep, this));
     calls_.add(kReportCall, std::bind_front(&Service::answer_report, this));
     calls_.add(kStatusCall, std::bind_front(&Service::answer_status, this));
+    calls_.add(kSpreadsCall, std::bind_front(&Service::answer_spreads, this));
     calls_.add(catalogue::kDiskFaultsCall, std::bind_front(&Service::answer_faults, this));
     cluster.diagnoser().add_source([this] { return findings_of(disks_.reports()); });
     cluster.diagnoser().add_cluster_source([this] { return findings_of(mender_.last_status()); });
@@ -50,6 +53,7 @@ Service::Service(node::ClusterServices& cluster, Registry& registry, Log log)
 
 void Service::start() {
     access_.scope().spawn("fragment.watch", watch());
+    access_.scope().spawn("fragment.looks", census_.run());
     access_.scope().spawn("fragment.mender", mender_.run());
 }
 
@@ -83,12 +87,14 @@ port::Task<Result<Bytes>> Service::store(ToStore message) {
         access_.scope().spawn("fragment.store", without_result(std::move(storing)));
     else
         CO_TRY(co_await std::move(storing));
-    co_return Bytes();
+    co_return Bytes::literal(disks_.is_slow() ? "1" : "");
 }
 
 port::Task<Result<Bytes>> Service::answer_load(Bytes payload) {
     const auto wanted = CO_TRY(message_in<ToLoad>(payload));
-    const auto content = co_await disks_.load(wanted.name, wanted.only_checks);
+    auto content = co_await disks_.load(wanted.name, wanted.only_checks);
+    if (!content)
+        if (auto kept = co_await keeper_.take_back(wanted.name)) content = std::move(*kept);
     if (!content) {
         if (content.error().code == Errc::NotFound && !wanted.only_checks)
             keeper_.note_missing(wanted.name);
@@ -100,7 +106,11 @@ port::Task<Result<Bytes>> Service::answer_load(Bytes payload) {
 port::Task<Result<Bytes>> Service::answer_find(Bytes payload) {
     auto names = CO_TRY(message_in<Names>(payload)).all;
     if (names.size() > chunk::kRowsOfPage) co_return fail(Errc::InvalidArgument, "too many names");
-    co_return co_await disks_.find(std::move(names));
+    std::string flags = CO_TRY(co_await disks_.find(names)).str();
+    for (size_t i = 0; i < names.size(); ++i)
+        if (flags[i] == 0 && co_await keeper_.take_back(names[i]))
+            flags[i] = static_cast<char>(CO_TRY(co_await disks_.find(std::vector(1, names[i])))[0]);
+    co_return Bytes::copy(flags);
 }
 
 port::Task<Result<Bytes>> Service::answer_sweep(Bytes payload) {
@@ -108,14 +118,19 @@ port::Task<Result<Bytes>> Service::answer_sweep(Bytes payload) {
     co_return Bytes();
 }
 
-port::Task<Result<Bytes>> Service::answer_report(Bytes) {
-    if (is_used()) CO_TRY(co_await disks_.open());
-    const NodeReport report{access_.identity().incarnation.value + disks_.epoch(),
-                            stripes_.changes(),
-                            stripes_.detours(),
-                            stripes_.oldest_generation(),
-                            disks_.has_room(),
-                            disks_.reports()};
+port::Task<Result<Bytes>> Service::answer_report(Bytes payload) {
+    const auto news = payload.empty() ? std::nullopt : members::decode<ToReport>(payload);
+    if (is_used() || news) CO_TRY(co_await disks_.open());
+    if (news) disks_.take(*news);
+    NodeReport report{.epoch = disks_.epoch(),
+                      .has_room = disks_.has_room(),
+                      .disks = disks_.reports(),
+                      .has_reserve = disks_.has_reserve(),
+                      .is_whole = disks_.is_whole(),
+                      .is_count_due = disks_.is_count_due(),
+                      .is_mending = keeper_.is_mending(),
+                      .cursor = to_hex(members::encode(disks_.cursor()).view())};
+    stripes_.describe_writes(report, news);
     co_return Bytes::copy(admin::to_json(report).text());
 }
 
@@ -127,6 +142,11 @@ port::Task<Result<Bytes>> Service::answer_faults(Bytes) {
 port::Task<Result<Bytes>> Service::answer_status(Bytes payload) {
     const Status status = co_await mender_.status(!payload.empty());
     co_return Bytes::copy(admin::to_json(status).text());
+}
+
+port::Task<Result<Bytes>> Service::answer_spreads(Bytes) {
+    co_await census_.refresh();
+    co_return encode(census_.spreads());
 }
 
 // --- for gateways --------------------------------------------------------------------------------
@@ -176,24 +196,30 @@ port::Task<kv::Reply> Service::fill_get(kv::Command get, Bytes stored) {
     const Chunk chunk{access_.group_of(get.facet), {wanted.blob, wanted.index}};
     if (!chunk.group) co_return kv::Reply::error(execute::kKeyspaceChanged);
     const auto stripe = chunk::stripe_in(chunk.place, stored);
-    if (!stripe) co_return kv::Reply::nil();
-    const size_t bytes = stripe->bytes - chunk::kChecksumBytes;
-    const ByteRange range = ByteRange{wanted.offset, wanted.bytes}.within(bytes);
-    if (auto part = co_await stripes_.read_part(chunk, *stripe, range))
-        co_return kv::Reply::array(kv::Reply::number(static_cast<int64_t>(bytes)),
-                                   kv::Reply::bulk(std::move(*part)));
-    auto whole = co_await stripes_.read(chunk, *stripe);
+    if (stripe) {
+        const size_t bytes = stripe->bytes - chunk::kChecksumBytes;
+        const ByteRange range = ByteRange{wanted.offset, wanted.bytes}.within(bytes);
+        if (auto part = co_await stripes_.read_part(chunk, *stripe, range))
+            co_return kv::Reply::array(kv::Reply::number(static_cast<int64_t>(bytes)),
+                                       kv::Reply::bulk(std::move(*part)));
+    }
+    auto reading = stripe ? stripes_.read(chunk, *stripe) : stripes_.read_present(chunk);
+    auto whole = co_await std::move(reading);
     if (whole) co_return kv::Reply::bulk(std::move(*whole));
     co_return whole.error().code == Errc::Unavailable ? try_again(whole.error()) : kv::Reply::nil();
 }
 
 // --- for backups and a standby site --------------------------------------------------------------
 
-// Returns `stored` itself unless it is a stripe. Errors: those of Stripes::read().
+// Returns `stored` itself unless it is a stripe, or garbled. Errors: those of Stripes::read().
 port::Task<Result<Bytes>> Service::chunk_for(Chunk chunk, Bytes stored) {
     const auto stripe = chunk::stripe_in(chunk.place, stored);
-    if (!stripe || MUTANT(fragment_not_shipped)) co_return stored;
-    const Bytes whole = CO_TRY(co_await stripes_.read(chunk, *stripe));
+    const catalogue::Keyspace* keyspace = access_.catalogue()->of(chunk.group);
+    const bool is_garbled = !stored.empty() && keyspace && kv::is_chunks(keyspace->facet()) &&
+                            chunk::is_garbled(chunk.place, stored);
+    if ((!stripe && !is_garbled) || MUTANT(fragment_not_shipped)) co_return stored;
+    auto reading = stripe ? stripes_.read(chunk, *stripe) : stripes_.read_present(chunk);
+    const Bytes whole = CO_TRY(co_await std::move(reading));
     if (!chunk::unseal(chunk.place, whole))
         co_return fail(Errc::Corrupt, "a chunk has a wrong checksum");
     co_return whole;

@@ -54,12 +54,14 @@ private:
     port::Task<Result<Bytes>> answer_report(Bytes payload);
     port::Task<Result<Bytes>> answer_faults(Bytes payload);
     port::Task<Result<Bytes>> answer_status(Bytes payload);
+    port::Task<Result<Bytes>> answer_spreads(Bytes payload);
 
     node::ClusterAccess& access_;
     node::CallTable calls_;
     Disks disks_;
     Stripes stripes_;
     Keeper keeper_;
+    CensusTaker census_;
     Mender mender_;
 };
 

@@ -8,6 +8,7 @@
 #include "core/catalogue/regions.h"
 #include "core/site/phase.h"
 #include "facet/file/codes.h"
+#include "service/fragment/inventory.h"
 #include "service/fragment/stripes.h"
 
 namespace asterias::fragment {
@@ -65,8 +66,28 @@ void add_disk_finding(const DiskReport& disk, std::vector<admin::Finding>& all) 
         all.emplace_back(FindingCode::RepairFilesKept,
                          disk.path + "/" + folder + " has the fragments of another node",
                          "The name ends with the cluster and the node. If that node lacks this "
-                         "disk, give the disk back to it. If it is gone, delete the folder.");
-    if (disk.error)
+                         "disk, give the disk back to it. If it was removed for good, and no file "
+                         "is unreadable, delete the folder.");
+    if (disk.damaged_fragments > 0)
+        all.emplace_back(FindingCode::FileDiskDamaged,
+                         "the disk " + disk.path + " had " +
+                             std::to_string(disk.damaged_fragments) +
+                             " damaged fragments in the last day",
+                         "They are rebuilt from the other nodes. Check the disk, and replace it if "
+                         "this happens again.");
+    if (disk.slow)
+        all.emplace_back(FindingCode::FileDiskSlow,
+                         "the disk " + disk.path + " takes more than a second for a write",
+                         "Uploads use other disks and nodes as far as their code allows. Check the "
+                         "disk, or take it out of the setting disks.");
+    if (disk.refused)
+        all.emplace_back(
+            FindingCode::FileDiskRefused,
+            "the disk " + disk.path + " is not used, because " + disk.error.value_or(""),
+            "Mount the right disk, which is then used with its data. To use the "
+            "directory as it is now, create the file " +
+                disk.path + "/" + std::string(kAdoptionFile) + ".");
+    else if (disk.error)
         all.emplace_back(FindingCode::FileDiskFailed,
                          "the disk " + disk.path + " has failed: " + *disk.error,
                          "Data that other nodes have too is rebuilt. Mount or replace the disk and "
@@ -85,7 +106,65 @@ void add_disk_finding(const DiskReport& disk, std::vector<admin::Finding>& all) 
             "Delete topics or files, or add a directory to the setting disks of this node.");
 }
 
+struct SentSpreads {
+    struct One {
+        std::vector<NodeId> holders{};
+        uint32_t needed = 0, promised = 0;
+        WIRE_FIELDS(holders, needed, promised)
+    };
+    std::vector<One> all{};
+    std::string unknown{};
+    WIRE_FIELDS(all, unknown)
+};
+
+port::Task<Result<Bytes>> ask_mender(node::ClusterAccess& access, std::string_view call,
+                                     Bytes payload) {
+    kv::Command any{.op = kv::Op::Version, .keys = {Bytes::literal(catalogue::kRecordKey)}};
+    const auto outcome = CO_TRY(co_await ask_group(access, kSystemGroup, std::move(any)));
+    co_return co_await call_holder(access, outcome.evidence.leader, call, payload, seconds(10));
+}
+
+// A mender of version 0.4 gives only the least margin, so any node may have any fragment.
+node::Spreads spreads_in(const Status& status) {
+    node::Spreads spreads{.unknown = status.counted ? "" : std::string(kBeingCounted)};
+    if (!status.census.survives && status.census.unreadable_bytes == 0) return spreads;
+    std::set<NodeId> nodes;
+    for (const DiskReport& disk : status.disks)
+        if (disk.state != "down") nodes.emplace(disk.node);
+    const auto count = static_cast<uint32_t>(nodes.size());
+    const auto margin = std::min(static_cast<uint32_t>(status.census.survives.value_or(0)), count);
+    spreads.all.push_back({std::string(kLargeFiles),
+                           {nodes.begin(), nodes.end()},
+                           status.census.unreadable_bytes > 0 ? count + 1 : count - margin,
+                           margin + (status.census.degraded_bytes > 0)});
+    return spreads;
+}
+
 }  // namespace
+
+Bytes encode(const node::Spreads& spreads) {
+    SentSpreads sent{.unknown = spreads.unknown};
+    for (const node::Spread& spread : spreads.all)
+        sent.all.push_back({spread.holders, spread.needed, spread.promised});
+    return members::encode(sent);
+}
+
+port::Task<node::Spreads> find_spreads(node::ClusterAccess& access) {
+    if (!fragment_use_of(*access.catalogue())) co_return node::Spreads();
+    const auto answer = co_await ask_mender(access, kSpreadsCall, {});
+    auto sent = answer ? message_in<SentSpreads>(*answer) : std::unexpected(answer.error());
+    if (!sent && sent.error().code == Errc::Unsupported)
+        if (const auto status = co_await ask_status(access)) co_return spreads_in(*status);
+    if (!sent)
+        co_return node::Spreads{.unknown =
+                                    "the node that counts the fragments of files has not "
+                                    "answered: " +
+                                    sent.error().context};
+    node::Spreads spreads{.unknown = std::move(sent->unknown)};
+    for (auto& [holders, needed, promised] : sent->all)
+        spreads.all.push_back({std::string(kLargeFiles), std::move(holders), needed, promised});
+    co_return spreads;
+}
 
 Result<chunk::Code> code_named(std::string_view name) {
     std::string text = lower_case(name);
@@ -109,11 +188,8 @@ Result<> check_nodes(chunk::Code code, int64_t active) {
 
 port::Task<Result<Status>> ask_status(node::ClusterAccess& access, bool counts_anew) {
     if (access.catalogue()->level < kv::Level::Histories) co_return Status();
-    kv::Command any{.op = kv::Op::Version, .keys = {Bytes::literal(catalogue::kRecordKey)}};
-    const auto outcome = CO_TRY(co_await ask_group(access, kSystemGroup, std::move(any)));
-    const Bytes payload = Bytes::literal(counts_anew ? "1" : "");
     const auto answer =
-        co_await call_holder(access, outcome.evidence.leader, kStatusCall, payload, seconds(10));
+        co_await ask_mender(access, kStatusCall, Bytes::literal(counts_anew ? "1" : ""));
     if (!answer) co_return fail(Errc::Unavailable, answer.error().context);
     co_return admin::from_text<Status>(answer->view());
 }
@@ -185,7 +261,14 @@ std::vector<admin::Finding> findings_of(const Status& status) {
             "delete or restore the files that asterias storage status names. Before you delete an "
             "encrypted file or an old version, read docs/operate/storage.md. No new scheduled "
             "backup is complete until then.");
-    if (census.degraded_bytes > 0)
+    if (!census.uncounted_nodes.empty())
+        all.emplace_back(FindingCode::FilesDegraded,
+                         "fragments of files may be missing on " +
+                             nodes_text(census.uncounted_nodes) +
+                             ", and are being counted and rebuilt",
+                         "Stop no other node or disk until this finding is gone." +
+                             (status.obstacle ? " " + progress : ""));
+    else if (census.degraded_bytes > 0)
         all.emplace_back(
             FindingCode::FilesDegraded,
             mebibytes_text(census.degraded_bytes) + " lack fragments" + where + ", and survive " +

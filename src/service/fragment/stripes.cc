@@ -1,10 +1,12 @@
 #include "service/fragment/stripes.h"
 
+#include "base/ascii.h"
 #include "base/checksum/crc32c.h"
 #include "core/catalogue/fragments.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/regions.h"
 #include "core/store/arguments.h"
+#include "service/cluster/repair/second_opinion.h"
 #include "service/fragment/erasure.h"
 #include "service/fragment/limits.def"
 #include "service/node/shard/link_calls.h"
@@ -13,7 +15,7 @@
 namespace asterias::fragment {
 namespace {
 
-constexpr Duration kStoreTime = seconds(10), kLoadTime = seconds(5);
+constexpr Duration kStoreTime = seconds(10), kLoadTime = seconds(5), kAvoidedFor = seconds(10);
 constexpr int kPlacementsTried = 3;
 
 Duration rest_after(const Error& error) {
@@ -83,13 +85,29 @@ Goal goal_of_chunks(const catalogue::Catalogue& known, GroupId group) {
     return goal_of(known, keyspace ? keyspace->name : kv::keyspace_name(kv::Facet::Files));
 }
 
+GroupId first_of_owner(const catalogue::Catalogue& known, GroupId group) {
+    const catalogue::Keyspace* own = known.of(group);
+    for (const catalogue::Keyspace& keyspace : known.keyspaces)
+        if (own && kv::is_chunks(keyspace.facet()) &&
+            kv::application_of(keyspace.facet()) == kv::application_of(own->facet()))
+            return keyspace.group();
+    return group;
+}
+
+std::vector<GroupId> chunk_groups_of(const catalogue::Catalogue& known) {
+    std::vector<GroupId> groups;
+    for (const catalogue::Keyspace& keyspace : known.keyspaces)
+        if (kv::is_chunks(keyspace.facet())) groups.push_back(keyspace.group());
+    return groups;
+}
+
 Holders under_goal(Holders holders, const catalogue::Catalogue& known, const Goal& goal) {
     // If too few nodes are allowed, the fragments stay where they are, and keep their parity.
     const bool can_leave = nodes_for(known, goal) >= catalogue::kUsualCopies;
     for (Holder& holder : holders)
         if (const catalogue::Member* member = known.find(holder.node);
             !member || !may_hold(*member, goal)) {
-            holder.accepts = false;
+            holder.accepts = holder.has_reserve = false;
             holder.is_active &= !can_leave;
         }
     return holders;
@@ -99,7 +117,10 @@ port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, 
                                                    chunk::ListRows call) {
     const auto outcome =
         CO_TRY(co_await ask_group(access, group, chunk_call(chunk::Call::ListRows, call)));
-    co_return message_in<kv::Page<chunk::Row>>(outcome.reply.text);
+    auto page = CO_TRY(message_in<kv::Page<chunk::Row>>(outcome.reply.text));
+    if (!std::ranges::all_of(page.items, &chunk::Row::is_readable))
+        node::suspect_replicas(access, group);
+    co_return page;
 }
 
 std::optional<chunk::ListRows> call_after(const kv::Page<chunk::Row>& page, chunk::ListRows call) {
@@ -151,23 +172,46 @@ Stripes::Stripes(node::ClusterAccess& access, Registry& registry, Store store_he
 Holders Stripes::holders() const {
     const node::CataloguePtr known = access_.catalogue();
     const auto vacated = fragment_use_of(*known).value_or(catalogue::FragmentUse()).vacated;
+    const auto lasts = [this](const std::map<NodeId, Instant>& until, NodeId node) {
+        return until.contains(node) && until.at(node) > access_.now();
+    };
     Holders all;
     for (const catalogue::Member& member : known->nodes) {
-        const auto resting = no_writes_until_.find(member.node);
-        all.push_back(
-            {.node = member.node,
-             .zone = member.zone,
-             .is_active = member.active(),
-             .accepts = member.active() && is_reachable(access_, member.node) &&
-                        std::ranges::count(vacated, member.node) == 0 &&
-                        (resting == no_writes_until_.end() || resting->second <= access_.now()),
-             .region = member.region});
+        const bool is_open = member.active() && is_reachable(access_, member.node) &&
+                             std::ranges::count(vacated, member.node) == 0;
+        all.push_back({.node = member.node,
+                       .zone = member.zone,
+                       .is_active = member.active(),
+                       .accepts = is_open && !lasts(no_writes_until_, member.node),
+                       .region = member.region,
+                       .has_reserve = is_open,
+                       .is_slow = lasts(slow_until_, member.node)});
     }
     return all;
 }
 
-uint64_t Stripes::oldest_generation() const {
-    return generations_.empty() ? access_.catalogue()->generation : *generations_.begin();
+void Stripes::describe_writes(NodeReport& report, const std::optional<ToReport>& news) const {
+    report.start = access_.identity().incarnation.value + overflows_;
+    report.changes = changes_;
+    report.detours = detours_;
+    report.generation =
+        under_way_.empty() ? access_.catalogue()->generation : under_way_.begin()->second;
+    report.writes_begun = writes_begun_;
+    report.writes_ended = under_way_.empty() ? writes_begun_ : under_way_.begin()->first - 1;
+    WrittenShapes later;
+    for (const auto& [shape, written] : shapes_)
+        if (news && written.change > news->since) later.all.push_back(written);
+    report.shapes = to_hex(members::encode(later).view());
+}
+
+// A group may have taken the stripe even if it has not answered. The client hears of it only later.
+void Stripes::note_written(GroupId group, const chunk::Stripe& stripe) {
+    if (shapes_.size() >= kShapesMax) {
+        shapes_.clear();
+        ++overflows_;
+    }
+    const Shape shape = shape_of(first_of_owner(*access_.catalogue(), group), stripe);
+    shapes_[shape] = {shape, ++changes_, stripe.bytes - chunk::kChecksumBytes};
 }
 
 void Stripes::ask_for_sweep(const Blobs& blobs) {
@@ -195,7 +239,7 @@ port::Task<Result<Bytes>> Stripes::store(ToStore message) {
 }
 
 port::Task<Result<chunk::Stripe>> Stripes::write(Chunk chunk, Bytes stored, chunk::Stripe stripe,
-                                                 std::vector<NodeId> targets) {
+                                                 std::vector<NodeId> targets, bool replaces) {
     CO_TRY(co_await announce_use(access_, stripe.code.parity));
     stripe.bytes = static_cast<uint32_t>(stored.size());
     stripe.fragments.resize(targets.size());
@@ -213,12 +257,14 @@ port::Task<Result<chunk::Stripe>> Stripes::write(Chunk chunk, Bytes stored, chun
             fragment = {node, stripe.generation, access_.shard().entropy().next(), checksum};
         if (fragment.checksum != checksum)
             co_return fail(Errc::Corrupt, "a rebuilt fragment has another checksum");
-        calls.push_back(store({chunk.name_of(stripe, position), content, is_new}));
+        calls.push_back(store({chunk.name_of(stripe, position), content, is_new, replaces}));
     }
     std::erase(targets, NodeId());
     const auto answers = co_await access_.run_all(std::move(calls));
     Result<chunk::Stripe> written = std::move(stripe);
     for (size_t i = 0; i < answers.size(); ++i) {
+        if (answers[i] && !answers[i]->empty())
+            slow_until_[targets[i]] = access_.now() + kAvoidedFor;
         if (answers[i]) continue;
         no_writes_until_[targets[i]] = access_.now() + rest_after(answers[i].error());
         written = std::unexpected(answers[i].error());
@@ -253,7 +299,8 @@ port::Task<Result<kv::Reply>> Stripes::place(kv::Command put, chunk::Code wanted
     writes_.give_back();
     if (change.stripe) put = chunk_call(chunk::Call::Place, change);
     const auto outcome = co_await ask_group(access_, chunk.group, std::move(put));
-    ++(change.stripe ? changes_ : detours_);
+    if (change.stripe) note_written(chunk.group, *change.stripe);
+    detours_ += !change.stripe;
     const bool is_stored = outcome && outcome->reply.kind == kv::Reply::Kind::Ok;
     if (failures > 0 || !is_stored) ask_for_sweep({chunk.group, {chunk.place.blob}});
     if (is_stored && change.stripe) written_.add();
@@ -261,9 +308,10 @@ port::Task<Result<kv::Reply>> Stripes::place(kv::Command put, chunk::Code wanted
 }
 
 port::Task<kv::Reply> Stripes::put(kv::Command put, chunk::Code wanted) {
-    const auto under_way = generations_.insert(access_.catalogue()->generation);
+    const auto under_way =
+        under_way_.emplace(++writes_begun_, access_.catalogue()->generation).first;
     auto reply = co_await place(std::move(put), wanted);
-    generations_.erase(under_way);
+    under_way_.erase(under_way);
     if (reply) co_return std::move(*reply);
     co_return access_.closing() ? kv::Reply::error(execute::kUnknown)
                                 : kv::error_of(reply.error().context);
@@ -283,29 +331,26 @@ port::Task<Result<>> Stripes::change(GroupId group, chunk::Row row, Plan plan, c
         chunk::Stripe next = recodes ? chunk::Stripe{.code = plan.code} : row.stripe.value();
         next.generation = change.generation;
         next.wanted = wanted;
-        if (recodes) {
-            const Goal goal = goal_of_chunks(*access_.catalogue(), group);
-            plan.targets = choose(under_goal(holders(), *access_.catalogue(), goal), row.place,
-                                  plan.code, goal);
-        }
         if (plan.targets.size() != next.code.width())
             co_return fail(Errc::Unavailable, "too few nodes accept fragments");
-        next = CO_TRY(co_await write(chunk, stored, next, plan.targets));
+        next = CO_TRY(co_await write(chunk, stored, next, plan.targets, plan.replaces));
         if (row.stripe && row.stripe->fragments == next.fragments && row.stripe->wanted == wanted)
             co_return Result<>();
         change.stripe = std::move(next);
         command = chunk_call(chunk::Call::Restripe, change);
     }
-    const auto outcome = CO_TRY(co_await ask_group(access_, group, std::move(command)));
-    if (outcome.reply.kind == kv::Reply::Kind::Ok) co_return Result<>();
+    const auto outcome = co_await ask_group(access_, group, std::move(command));
+    if (change.stripe) note_written(group, *change.stripe);
+    if (CO_TRY(outcome).reply.kind == kv::Reply::Kind::Ok) co_return Result<>();
     co_return fail(Errc::Conflict, "a chunk was changed meanwhile");
 }
 
 port::Task<Result<>> Stripes::carry_out(GroupId group, chunk::Row row, Plan plan,
                                         chunk::Code wanted) {
-    const auto under_way = generations_.insert(access_.catalogue()->generation);
+    const auto under_way =
+        under_way_.emplace(++writes_begun_, access_.catalogue()->generation).first;
     const Result<> done = co_await change(group, row, std::move(plan), wanted);
-    generations_.erase(under_way);
+    under_way_.erase(under_way);
     ask_for_sweep({group, {row.place.blob}});
     if (done) rebuilt_.add();
     co_return done || done.error().code == Errc::Cancelled ? Result<>() : done;
@@ -360,13 +405,28 @@ port::Task<Result<Bytes>> Stripes::gather(Chunk chunk, chunk::Stripe stripe) {
                    "too few fragments of a file can be read: " + why);
 }
 
+port::Task<Result<kv::Reply>> Stripes::get_row(Chunk chunk) {
+    if (access_.catalogue()->has_removed(chunk.group)) co_return kv::Reply::nil();
+    const auto first = CO_TRY(co_await ask_group(access_, chunk.group, chunk::get(chunk.place)));
+    const auto is_garbled = [&chunk](const kv::Reply& reply) {
+        return chunk::has_stripe(reply) && chunk::is_garbled(chunk.place, reply.items[0].text);
+    };
+    if (!is_garbled(first.reply)) co_return first.reply;
+    node::suspect_replicas(access_, chunk.group);
+    const auto second = CO_TRY(co_await node::ask_second_replica(
+        access_, chunk.group, chunk::get(chunk.place), first.evidence));
+    if (!second || is_garbled(*second))
+        co_return fail(Errc::Corrupt, "the record of a chunk cannot be read");
+    if (second->kind == kv::Reply::Kind::Error)
+        co_return fail(Errc::Unavailable, second->text.str());
+    co_return *second;
+}
+
 // Fragments may be freed during the read, so only a stripe that is still there afterwards is lost.
 port::Task<Result<Bytes>> Stripes::read_present(Chunk chunk) {
     Result<Bytes> stored;
     for (std::optional<chunk::Stripe> tried;;) {
-        kv::Reply reply = kv::Reply::nil();
-        if (!access_.catalogue()->has_removed(chunk.group))
-            reply = CO_TRY(co_await ask_group(access_, chunk.group, chunk::get(chunk.place))).reply;
+        const kv::Reply reply = CO_TRY(co_await get_row(chunk));
         if (reply.kind == kv::Reply::Kind::Bulk) co_return reply.text;
         const auto stripe = chunk::has_stripe(reply)
                                 ? chunk::stripe_in(chunk.place, reply.items[0].text)

@@ -9,7 +9,8 @@
 
 #include "service/cluster/access.h"
 #include "service/fragment/names.h"
-#include "service/fragment/plan.h"
+#include "service/fragment/shapes.h"
+#include "service/fragment/status.h"
 
 namespace asterias::fragment {
 
@@ -29,8 +30,12 @@ kv::Command chunk_call(chunk::Call call, const auto& argument) {
 }
 // Returns the goal of the fragments whose rows this group has.
 Goal goal_of_chunks(const catalogue::Catalogue& known, GroupId group);
+// Returns the first group of chunks that has the same owner, and so the same goal.
+GroupId first_of_owner(const catalogue::Catalogue& known, GroupId group);
+std::vector<GroupId> chunk_groups_of(const catalogue::Catalogue& known);
 // Closes the holders that the goal forbids.
 Holders under_goal(Holders holders, const catalogue::Catalogue& known, const Goal& goal);
+// An unreadable row also has the replicas of its group compared.
 port::Task<Result<kv::Page<chunk::Row>>> list_rows(node::ClusterAccess& access, GroupId group,
                                                    chunk::ListRows call);
 // Returns the call for the next page, if there is one.
@@ -56,6 +61,9 @@ public:
     // Returns the chunk in its stored form. If the stripe is outdated, the present one is used.
     // Errors: Corrupt (it is lost), Cancelled (it was deleted and freed), Unavailable.
     port::Task<Result<Bytes>> read(Chunk chunk, chunk::Stripe stripe);
+    // The same for the chunk as its group has it now. A second replica stands in for a leader whose
+    // row is garbled.
+    port::Task<Result<Bytes>> read_present(Chunk chunk);
     // Returns nullopt unless one fragment has the whole part, and its node answers.
     port::Task<std::optional<Bytes>> read_part(Chunk chunk, chunk::Stripe stripe, ByteRange part);
     // Also succeeds if the chunk was deleted meanwhile.
@@ -65,10 +73,8 @@ public:
 
     // The nodes of the catalogue. Those that are unreachable or have just failed accept nothing.
     Holders holders() const;
-    // These are as in NodeReport.
-    uint64_t changes() const { return changes_; }
-    uint64_t detours() const { return detours_; }
-    uint64_t oldest_generation() const;
+    // Fills in the part of a report that is about the writes of this node.
+    void describe_writes(NodeReport& report, const std::optional<ToReport>& news) const;
 
 private:
     // Lets a bounded number of tasks pass, in the order of their arrival.
@@ -85,18 +91,20 @@ private:
     port::Task<Result<Bytes>> store(ToStore message);
     // Writes the fragments that have a target, and returns the stripe that names them.
     port::Task<Result<chunk::Stripe>> write(Chunk chunk, Bytes stored, chunk::Stripe stripe,
-                                            std::vector<NodeId> targets);
+                                            std::vector<NodeId> targets, bool replaces = false);
     port::Task<Result<Bytes>> gather(Chunk chunk, chunk::Stripe stripe);
-    port::Task<Result<Bytes>> read_present(Chunk chunk);
+    port::Task<Result<kv::Reply>> get_row(Chunk chunk);
+    void note_written(GroupId group, const chunk::Stripe& stripe);
     port::Task<Result<Bytes>> load(ToLoad wanted);
 
     node::ClusterAccess& access_;
     const Store store_here_;
     Counter &written_, &rebuilt_;
     Turns writes_, reads_;
-    std::map<NodeId, Instant> no_writes_until_, no_reads_until_;
-    std::multiset<uint64_t> generations_;  // of the catalogue, for each write under way
-    uint64_t changes_ = 0, detours_ = 0;
+    std::map<NodeId, Instant> no_writes_until_, no_reads_until_, slow_until_;
+    std::map<uint64_t, uint64_t> under_way_;  // the generation of the catalogue, by write
+    std::map<Shape, WrittenShape> shapes_;    // that this node has written
+    uint64_t writes_begun_ = 0, changes_ = 0, detours_ = 0, overflows_ = 0;
 };
 
 }  // namespace asterias::fragment

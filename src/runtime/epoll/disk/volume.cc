@@ -3,7 +3,10 @@
 #include "port/volume.h"
 
 #include <fcntl.h>
+#include <filesystem>
 #include <linux/magic.h>
+#include <mntent.h>
+#include <set>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
@@ -196,6 +199,40 @@ Result<port::Space> space_for_files(const std::string& root) {
     return space;
 }
 
+// Older kernels do not mark the root of a mount, and show it only by another device.
+bool is_mount_point(const std::filesystem::path& path) {
+    struct statx own{}, above{};
+    return ::statx(AT_FDCWD, path.c_str(), 0, 0, &own) == 0 &&
+           ::statx(AT_FDCWD, path.parent_path().c_str(), 0, 0, &above) == 0 &&
+           ((own.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0 ||
+            own.stx_dev_major != above.stx_dev_major || own.stx_dev_minor != above.stx_dev_minor);
+}
+
+std::set<std::string> intended_mount_points() {
+    std::set<std::string> points;
+    FILE* const table = ::setmntent(_PATH_MNTTAB, "re");
+    if (!table) return points;
+    std::array<char, PATH_MAX> line{};
+    for (mntent entry{}; ::getmntent_r(table, &entry, line.data(), line.size());)
+        points.insert((std::filesystem::path(entry.mnt_dir) / "").parent_path());
+    ::endmntent(table);
+    return points;
+}
+
+Result<port::Mount> mount_of(const std::string& root) {
+    std::error_code error;
+    std::filesystem::path path = std::filesystem::canonical(root, error);
+    if (error) return errno_fail(error.value(), "look for " + root);
+    const std::set<std::string> intended = intended_mount_points();
+    port::Mount mount;
+    for (;; path = path.parent_path()) {
+        if (mount.intended.empty() && intended.contains(path)) mount.intended = path;
+        if (path == path.parent_path() || is_mount_point(path)) break;
+    }
+    mount.present = path;
+    return mount;
+}
+
 class EpollVolume final : public port::Volume {
 public:
     EpollVolume(EpollShard& shard, VolumeThreads& threads, const port::VolumePlace& place)
@@ -241,10 +278,25 @@ public:
         return threads_.run([root = root_, all = std::move(paths)]() -> Result<> {
             for (const std::string& path : all)
                 if (const std::string whole = root + path;
-                    ::unlink(whole.c_str()) != 0 && errno != ENOENT)
+                    ::remove(whole.c_str()) != 0 && errno != ENOENT)
                     return errno_fail(errno, "remove " + whole);
             return {};
         });
+    }
+    port::Task<Result<>> move(std::string from, std::vector<std::string> files,
+                              std::string to) override {
+        return threads_.run([source = root_ + from + "/", target = root_ + to + "/",
+                             all = std::move(files)]() -> Result<> {
+            for (const std::string& file : all)
+                if (const std::string whole = source + file;
+                    ::rename(whole.c_str(), (target + file).c_str()) != 0 &&
+                    (errno != ENOENT || ::access(whole.c_str(), F_OK) == 0))
+                    return errno_fail(errno, "move " + whole);
+            return {};
+        });
+    }
+    port::Task<Result<port::Mount>> mount() override {
+        return threads_.run([root = root_] { return mount_of(root); });
     }
     port::Task<Result<port::Space>> space() override {
         return threads_.run([root = root_] { return space_for_files(root); });

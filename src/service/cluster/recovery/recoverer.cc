@@ -214,7 +214,7 @@ admin::Recovery describe_plan(const recovery::Plan& plan, const catalogue::Catal
     return told;
 }
 
-// A survivor with a faulty disk may lack the last fragment of a file. The caller awaits the task,
+// A survivor that is not whole may lack the last fragment of a file. The caller awaits the task,
 // so the arguments outlive it.
 port::Task<std::optional<std::string>> find_risk_to_files(ClusterAccess& access,
                                                           const recovery::Plan& plan,
@@ -232,7 +232,8 @@ port::Task<std::optional<std::string>> find_risk_to_files(ClusterAccess& access,
     for (size_t i = 0; i < answers.size(); ++i) {
         if (answers[i] && answers[i]->empty()) continue;
         ++absent;
-        faults += ", and a disk of node " + to_string(survivors[i].node) + " is faulty";
+        faults += ", and a disk of node " + to_string(survivors[i].node) +
+                  " is faulty or not rebuilt yet";
     }
     if (absent <= use->survives) co_return std::nullopt;
     co_return "Large files may be lost for good, because some of them survive the loss of only " +

@@ -40,6 +40,7 @@ struct RepairOptions {
     Duration wait = seconds(30);                   // a damaged node's wait for healthy peers
     Duration scrub_interval = seconds(24 * 3600);  // between two passes, or 0 for no scrub
     uint64_t scrub_rate = 8 * 1024 * 1024;         // bytes per second, or 0 for no limit
+    Duration keep_freed = seconds(24 * 3600);      // the time for which fragments are set aside
     bool repairs() const { return mode != "off"; }
 };
 
