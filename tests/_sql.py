@@ -126,6 +126,16 @@ class Site:
 
         return poll(look, PATIENCE, what)
 
+    def finding(self, words):
+        """All that `why` says, once it has these words."""
+
+        def look():
+            time.sleep(0.3)
+            said = self.run("why", code=None).stdout
+            return words in " ".join(said.split()) and " ".join(said.split())
+
+        return poll(look, PATIENCE, f"the finding '{words}'")
+
     def whole(self, name="shop"):
         """A node of each role, once all copies follow the primary."""
 
@@ -142,6 +152,11 @@ class Site:
         (node,) = (node for node in self.nodes if "%s:%d" % node.peer == peers[number])
         node.number = number
         return node
+
+    def port_of(self, node):
+        """That of the PostgreSQL of `shop` itself. Requires: numbered() has returned the node."""
+        jobs = {job["name"]: job for job in self.json("ps")["programs"]}
+        return jobs[f"sql/shop/{node.number}"]["copies"][0]["ports"][0]
 
     def add_node(self):
         return self.cluster.add_node(*OPTIONS, doors=DOORS)

@@ -22,14 +22,6 @@ FILL = """
     from generate_series(1, 20) a, generate_series(1, 80000) b"""
 
 
-def await_finding(site: Site, words: str) -> str:
-    def look() -> str:
-        said = str(site.run("why", code=None).stdout)
-        return said if words in said else ""
-
-    return str(poll(look, PATIENCE, f"the finding '{words}'"))
-
-
 def open_ledger(site: Site, url: str, node: Node) -> Ledger:
     site.run("sql", "outbox", "shop", "--queue", "paid")
     return Ledger(psycopg2.extensions.make_dsn(url, **at(node.sql)), [node.sql], pause=0.2)
@@ -58,9 +50,9 @@ def lose_standbys(site: Site) -> None:
         frozen = [pid for node in standbys for pid in family_of(node)[2:]]
         send(frozen, signal.SIGSTOP)
         try:
-            await_finding(site, "commits that wait for a standby")
-            assert "--copies 1" in await_finding(site, "has no standby")
-            poll(lambda: ask(ledger.url, names) == ["*"], PATIENCE, "the star")
+            site.finding("commits that wait for a standby")
+            assert "--copies 1" in site.finding("has no standby")
+            poll(lambda: "node" not in ask(ledger.url, names)[0], PATIENCE, "no standby")
             site.run("sql", "set", "shop", "--copies", 1)
             ledger.goes_on()
         finally:
@@ -91,8 +83,7 @@ def replay_past_the_fork(site: Site) -> None:
     send(replay + patroni + receiver, signal.SIGSTOP)
     ask(url, "set synchronous_commit = local; insert into paid values (2)")
     (end,) = ask(url, "select pg_current_wal_lsn()")
-    jobs = {job["name"]: job for job in site.json("ps")["programs"]}
-    port = jobs[f"sql/shop/{late.number}"]["copies"][0]["ports"][0]
+    port = site.port_of(late)
     received = f"select pg_last_wal_receive_lsn() >= '{end}'"
     direct = {"host": "127.0.0.1", "port": port, "target_session_attrs": "any"}
     poll(lambda: ask(url, received, **direct)[0], PATIENCE, "the WAL")
@@ -123,9 +114,9 @@ def recover(site: Site, role: str) -> None:
     with open_ledger(site, url, survivor) as ledger:
         ledger.goes_on()
         kill_together(nodes)
-        await_finding(site, "asterias recover")
+        site.finding("asterias recover")
         site.run("recover", "--stopped", ",".join(map(str, lost)))
-        assert "add a node with --jobs" in await_finding(site, "its commits wait")
+        assert "add a node with --jobs" in site.finding("its commits wait")
         site.add_node()
         ledger.goes_on()
         site.run("sql", "set", "shop", "--copies", 2)

@@ -1,17 +1,17 @@
 """Base backups, their retention, and the health of the archive."""
-import contextlib
 import os
 import subprocess
 import threading
 import time
 from pathlib import Path
 
-from . import archive, patroni_api
+from . import archive, slots
 from .cluster import Etcd
 from .connection import Connection, fields
 from .home import SOCKETS, Home, Refusal, say
 from .postgres import Postgres
 from .state import State
+from .tail import segment_of
 
 RATE = "32M"  # a second, as that of `asterias backup`
 FLUSH_SECONDS = 600
@@ -19,6 +19,9 @@ ARCHIVER_FAILS = """
     select last_failed_time > coalesce(last_archived_time, '-infinity')
         and exists (select from pg_ls_archive_statusdir() where name like '%.ready')
     from pg_stat_archiver"""
+ARCHIVER_IS_LATE = """
+    select from pg_ls_archive_statusdir()
+    where name like '%%.ready' and modification < now() - %s * interval '1 second' limit 1"""
 
 
 def end_ms_of(base: str) -> int:
@@ -116,8 +119,11 @@ class Backups:
         if end_ms_of(bases[len(gone)]) > horizon_ms:
             return
         if self.pruned_to != bases[len(gone)]:
+            # The next primary fetches the WAL of the slots from the archive.
+            oldest = slots.oldest_position(home)
+            needed = segment_of(0, oldest)[8:] if oldest else None
             for name in archive.listing(link, f"{home.files}wal/"):
-                if is_before(name, bases[len(gone)]):
+                if is_before(name, bases[len(gone)]) and not (needed and name[8:24] >= needed):
                     link.call("FILE.DELETE", f"{home.files}wal/{name}")
             # Earlier servers of this name cover only times before the horizon.
             for name in archive.listing(link, home.all_files):
@@ -132,37 +138,5 @@ def watch_archive(state: State) -> None:
     if state.leads():
         with Postgres(state.home) as postgres:
             check_archiver(postgres)
-
-
-class Refill:
-    """Has Patroni copy the primary again, if this copy can never follow it: the first copying was
-    interrupted, or the WAL that it needs has left the archive."""
-
-    def __init__(self, state: State) -> None:
-        self.state, self.home = state, state.home
-        self.stuck_at: int | None = None
-        data = self.home.data
-        self.is_torn = any(data.glob("*")) and not (data / "global/pg_control").exists()
-
-    def run(self) -> None:
-        state, own = self.state, self.home.member
-        if state.keys.get("leader", own) == own or own in state.synchronous().values():
-            return
-        if self.is_torn or (state.role == "standby" and self._is_left_behind()):
-            say("this replica cannot follow the primary, so it is being rebuilt")
-            with contextlib.suppress(ConnectionRefusedError):  # Patroni is starting
-                patroni_api.ask(self.home, "POST", "/reinitialize", {})
-                self.is_torn = False
-
-    def _is_left_behind(self) -> bool:
-        with Postgres(self.home) as postgres, self.home.connect() as link:
-            replayed = postgres.value(
-                "select pg_last_wal_replay_lsn() - '0/0' "
-                "where not exists (select from pg_stat_wal_receiver where status = 'streaming')"
-            )
-            before, self.stuck_at = self.stuck_at, replayed
-            if replayed is None or replayed != before:
-                return False
-            needed = "%08X%08X" % divmod(int(replayed) // archive.SEGMENT_BYTES, 256)
-            kept = filter(archive.is_segment, archive.listing(link, f"{self.home.files}wal/"))
-            return needed < min((name[8:24] for name in kept), default="")
+            if postgres.run(ARCHIVER_IS_LATE, FLUSH_SECONDS):
+                raise Refusal("the archive is more than ten minutes behind")

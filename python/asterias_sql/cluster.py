@@ -21,11 +21,15 @@ def attribute_words(attributes: Mapping[str, object]) -> list[str]:
     return words
 
 
-def read_settings(home: Home, link: Connection) -> Settings:
-    """Empty if the registry lacks the server."""
-    found = fields(link.call("SERVICE.FIND", "ID", f"sql-db-{home.name}"))["instances"]
+def read_attributes(link: Connection, instance: str) -> dict[str, str]:
+    found = fields(link.call("SERVICE.FIND", "ID", instance))["instances"]
     attributes = fields(fields(found[0])["attributes"]) if found else {}
     return {name: value.decode() for name, value in attributes.items()}
+
+
+def read_settings(home: Home, link: Connection) -> Settings:
+    """Empty if the registry lacks the server."""
+    return read_attributes(link, f"sql-db-{home.name}")
 
 
 def register_database(home: Home, link: Connection, name: str, settings: Settings) -> None:

@@ -10,25 +10,53 @@
 4. Patroni's own commit can wait for a standby, and Patroni then never replaces that standby.
 5. Patroni checks only once whether a standby needs a rewind, and by the timeline that the standby
    asks for. A standby that replays the old timeline past the fork then never follows the primary.
-   Here the check is repeated until the standby replays the primary's timeline."""
+   Here the check is repeated until the standby replays the primary's timeline.
+6. Without a standby, Patroni lets commits wait for a star, which every consumer of changes matches.
+   It also takes a client with the name of a member for that member (confirming.py).
+7. Patroni drops the replication slots of users (succession.py). It also waits for ever for a
+   shutdown that a consumer holds up by confirming nothing. Here consumers are disconnected.
+8. Patroni recovers a fresh copy as if it were a crashed primary, which forks its WAL.
+   It starts a directory whose copying or rewinding was interrupted, and deletes one that it cannot
+   rewind before it has another (rebuilding.py).
+9. Patroni starts every replica as a standby, which empties the unlogged tables. Here a single
+   replica that has some, and has shut down cleanly, starts as the primary."""
 import contextlib
 import json
 import os
 import re
+from pathlib import Path
 from typing import Any
 
 import etcd
+import psutil
 from patroni.dcs import etcd3
 from patroni.ha import Ha
 from patroni.postgresql import Postgresql
+from patroni.postgresql.bootstrap import Bootstrap
+from patroni.postgresql.config import ConfigWriter
+from patroni.postgresql.postmaster import PostmasterProcess
+from patroni.postgresql.rewind import Rewind
 
+from . import archive, rebuilding, slots
 from .cluster import decoded, encoded
-from .home import say
+from .confirming import NO_STANDBY
+from .home import Home, say
+from .succession import Succession
+from .tail import segment_of
 
 Message = dict[str, Any]
 plain_call = etcd3.Etcd3Client.call_rpc
 plain_choice, plain_query = Ha.process_sync_replication, Postgresql.query
-plain_follow = Ha.follow
+plain_follow, plain_begin, plain_watch = Ha.follow, Ha.__init__, Ha.watch
+plain_recover, plain_crash_recovery = Ha.recover, Ha._handle_crash_recovery
+plain_names, plain_senders = Postgresql.synchronous_standby_names, Postgresql.pg_stat_replication
+plain_write, plain_remove = ConfigWriter.write_param, Postgresql.remove_data_directory
+plain_copy, plain_rewind = Bootstrap.create_replica, Rewind.pg_rewind
+plain_stop = PostmasterProcess.signal_stop
+
+STARS = ("*", "__patroni_strict_sync_replica_placeholder__")  # the second is that of Patroni 4.1
+OWN_SENDERS = "SELECT pid FROM pg_stat_replication WHERE usename = 'asterias_replication'"
+ALONE_ROUND_SECONDS = 1
 
 
 def read(client: Any, key: str, retry: Any) -> tuple[str, Message]:
@@ -112,10 +140,111 @@ def follow(ha: Any, *values: Any, **options: Any) -> Any:
     return plain_follow(ha, *values, **options)
 
 
+def write_parameter(writer: Any, name: str, value: object) -> None:
+    is_star = name == "synchronous_standby_names" and value in STARS
+    plain_write(writer, name, NO_STANDBY if is_star else value)
+
+
+def standby_names(postgres: Any) -> Any:
+    names = plain_names(postgres)
+    return "*" if names == NO_STANDBY else names
+
+
+def own_senders(postgres: Any) -> list[Message]:
+    senders = plain_senders(postgres)
+    own = {pid for (pid,) in postgres.query(OWN_SENDERS)} if senders else set()
+    return [sender for sender in senders if sender["pid"] in own]
+
+
+def watch(ha: Any, seconds: float) -> Any:
+    """Commits go on only when Patroni has named a standby, so it looks for one more often."""
+    names = ha.state_handler.config._server_parameters.get("synchronous_standby_names")
+    if names not in STARS or not ha.is_leader():
+        return plain_watch(ha, seconds)
+    plain_watch(ha, min(seconds, ALONE_ROUND_SECONDS))
+    return True
+
+
+def signal_stop(postmaster: Any, *values: Any) -> Any:
+    """After the signal, no consumer can connect again."""
+    outcome = plain_stop(postmaster, *values)
+    for process in psutil.process_iter(["cmdline"]):
+        title = " ".join(process.info["cmdline"] or ())
+        if re.match(r"postgres: \d+: walsender (?!asterias_replication )", title):
+            with contextlib.suppress(psutil.NoSuchProcess):
+                process.terminate()
+    return outcome
+
+
+def recover_crash(ha: Any) -> Any:
+    is_copy = Path(ha.state_handler.data_dir, "backup_label").exists()
+    return None if is_copy else plain_crash_recovery(ha)
+
+
+def may_resume(ha: Any, home: Home) -> bool:
+    """Whether the directory has unlogged tables, and the server's whole history."""
+    postgres, sync, shared = ha.state_handler, ha.cluster.sync, ha.cluster.config
+    if not shared or shared.data.get("synchronous_mode_strict", True):
+        return False
+    if sync.leader != postgres.name or sync.sync_standby or (home.data / "standby.signal").exists():
+        return False
+    control = postgres.controldata()
+    if control.get("Database cluster state") != "shut down":
+        return False
+    if not any(home.data.glob("base/*/*_init")):
+        return False
+    timeline = int(control["Latest checkpoint's TimeLineID"])
+    last = segment_of(timeline, slots.position_of(control["Latest checkpoint location"]))
+    with home.connect() as link:  # the directory may have come back from a snapshot of its disk
+        later = (last, f"{timeline + 1:08X}.history")
+        return not any(archive.info(link, f"{home.files}wal/{name}.gz") for name in later)
+
+
+def recover(ha: Any) -> Any:
+    if not may_resume(ha, Home()):
+        return plain_recover(ha)
+    if not (ha.update_lock() if ha.has_lock(False) else ha.acquire_lock()):
+        return "waiting for the leader key"
+    ha.recovering, action = True, "starting as the primary"
+    return ha._async_executor.try_run_async(action, ha.state_handler.start) or action
+
+
+def remove_directory(postgres: Any) -> None:
+    rebuilding.set_aside(Path(postgres.data_dir))
+    plain_remove(postgres)
+
+
+def copy_primary(bootstrap: Any, *values: Any) -> Any:
+    with rebuilding.changing(Path(bootstrap._postgresql.data_dir)):
+        if (code := plain_copy(bootstrap, *values)) != 0:
+            bootstrap._postgresql.remove_data_directory()
+        return code
+
+
+def rewind(rewinder: Any, *values: Any) -> Any:
+    """After any other failure, Patroni itself decides whether the directory can stay."""
+    postgres = rewinder._postgresql
+    with rebuilding.changing(Path(postgres.data_dir)):
+        if not (is_done := plain_rewind(rewinder, *values)) and postgres.cancellable.is_cancelled:
+            postgres.remove_data_directory()
+        return is_done
+
+
+def begin(ha: Any, patroni: Any) -> None:
+    plain_begin(ha, patroni)
+    Succession(ha, Home())
+
+
 def install() -> None:
     etcd3.Etcd3Client.call_rpc = call
     Ha.process_sync_replication, Postgresql.query = choose_standbys, query
-    Ha.follow = follow
+    Ha.follow, Ha.__init__, Ha.watch = follow, begin, watch
+    Ha.recover, Ha._handle_crash_recovery = recover, recover_crash
+    Postgresql.synchronous_standby_names = standby_names
+    Postgresql.pg_stat_replication = own_senders
+    ConfigWriter.write_param, Postgresql.remove_data_directory = write_parameter, remove_directory
+    Bootstrap.create_replica, Rewind.pg_rewind = copy_primary, rewind
+    PostmasterProcess.signal_stop = signal_stop
     Postgresql.received_timeline = lambda _: None  # Patroni then asks for the replayed timeline
 
 

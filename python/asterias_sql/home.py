@@ -28,9 +28,9 @@ def sync_folder(folder: Path) -> None:
         os.close(descriptor)
 
 
-def write_durably(path: Path, text: str) -> None:
-    with open(f"{path}.new", "w", encoding="utf-8") as draft:
-        draft.write(text)
+def write_durably(path: Path, content: str | bytes) -> None:
+    with open(f"{path}.new", "wb") as draft:
+        draft.write(content.encode() if isinstance(content, str) else content)
         draft.flush()
         os.fsync(draft.fileno())
     os.replace(draft.name, path)

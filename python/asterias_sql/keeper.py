@@ -13,8 +13,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from . import archive, backups, closing, founding, importing, orders, outbox, parameters
-from . import patroni_api, placing, room, tail
+from . import archive, backups, closing, confirming, founding, importing, orders, outbox
+from . import parameters, patroni_api, placing, rebuilding, room, slots, tail
 from .cluster import Etcd, Settings, read_settings
 from .connection import AsteriasError
 from .home import LACKS_SECRETS, Home, Refusal, say, sync_folder, write_durably
@@ -111,7 +111,7 @@ def repeat(state: State, name: str, failure: str, seconds: float, duty: Callable
     threading.Thread(target=loop, daemon=True).start()
 
 
-def begin_duties(state: State) -> None:
+def begin_duties(state: State, rebuilder: rebuilding.Rebuilder) -> None:
     stored, relays = backups.Backups(state), outbox.Relays(state)
     repeat(state, "report", "cannot report its role", 0.5, state.refresh)
     repeat(state, "orders", "cannot take requests", 1, orders.Orders(state, stored, relays).listen)
@@ -121,7 +121,10 @@ def begin_duties(state: State) -> None:
     repeat(state, "names", "cannot register a database", 10, lambda: placing.list_databases(state))
     repeat(state, "backup", "cannot make a base backup", 10, stored.run)
     repeat(state, "archive", "cannot archive its WAL", 5, lambda: backups.watch_archive(state))
-    repeat(state, "refill", "cannot be rebuilt", 10, backups.Refill(state).run)
+    repeat(state, "refill", "does not follow the primary", rebuilding.LOOK_SECONDS, rebuilder.run)
+    repeat(state, "slots", "cannot keep its replication slots", 5, lambda: slots.watch(state))
+    repeat(state, "impostors", "cannot check its WAL senders", 0.5, confirming.Impostors(state).run)
+    repeat(state, "altered", "cannot read its settings", 5, lambda: parameters.watch_altered(state))
     repeat(state, "outbox", "cannot empty an outbox", 5, relays.run)
     repeat(state, "gate", "cannot admit its clients", 0.5, lambda: closing.keep_gate(state))
     repeat(state, "import", "cannot follow its source", 10, lambda: importing.watch(state))
@@ -161,14 +164,17 @@ def main() -> int:
     with hold_port(home, home.port), hold_port(home, home.api_port):
         etcd, settings = Etcd(home), load_settings(home)
         settle(home, etcd)
+        rebuilding.clear_unfinished(home.data)
         memory_bytes = shutil.disk_usage("/dev/shm").total  # the limit of this sandbox
         former = etcd.read(settings["origin"]) if "origin" in settings else {}
         configuration = patroni_api.configuration(
             home, settings, etcd.own_address(), memory_bytes, json.loads(former.get("config", "{}"))
         )
         state = State(home, etcd, settings)
-        begin_duties(state)
-        code = run_patroni(configuration)
+        rebuilder = rebuilding.Rebuilder(state)
+        begin_duties(state, rebuilder)
+        if (code := run_patroni(configuration)) != 0:
+            rebuilder.note_crash()
     state.has_ended = True
     with contextlib.suppress(AsteriasError), home.connect(0) as link:
         link.call("SERVICE.DEREGISTER", *state.instance)

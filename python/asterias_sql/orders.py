@@ -52,6 +52,7 @@ class Orders:
             "check": lambda postgres, order: {"obstacles": self.obstacles(postgres, order)},
             "check_upgrade": self.check_upgrade,
             "subscriptions": self.list_subscriptions,
+            "losses": self.list_losses,
             "role_password": self.set_role_password,
         }
 
@@ -174,6 +175,20 @@ class Orders:
     def list_subscriptions(self, postgres: Postgres, _: Order) -> dict[str, Any]:
         text = "the subscription {1} of {0} is turned off (docs/operate/sql-restore.md)"
         return {"notes": [text.format(*row) for row in postgres.run(SUBSCRIPTIONS)]}
+
+    def list_losses(self, postgres: Postgres, _: Order) -> dict[str, Any]:
+        """What PostgreSQL does not replicate, and another primary therefore lacks."""
+        text = (
+            "the next primary has no rows of these unlogged tables and sequences of {}: {}. To "
+            "keep such rows, run alter table NAME set logged"
+        )
+        notes = [text.format(*row) for row in upgrading.unlogged(self.home, postgres)]
+        if names := ", ".join(parameters.altered(postgres)):
+            notes.append(
+                f"the next primary may lack these parameters from alter system: {names}. Set them "
+                f"with asterias sql set {self.home.name} --parameter"
+            )
+        return {"notes": notes}
 
     def obstacles(self, postgres: Postgres, order: Order) -> list[str]:
         if order["of"] == "set":

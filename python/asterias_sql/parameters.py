@@ -27,6 +27,10 @@ LEAST = {
     "max_locks_per_transaction": 32,
 }
 CHECKING = threading.Lock()
+ALTERED = """
+    select distinct lower(name) from pg_file_settings
+    where sourcefile like '%/postgresql.auto.conf' order by 1"""
+SLOTS = "select slot_name, slot_type = 'logical' from pg_replication_slots order by 1"
 
 
 def wishes_in(order: dict[str, Any]) -> dict[str, str]:
@@ -34,11 +38,23 @@ def wishes_in(order: dict[str, Any]) -> dict[str, str]:
     return {name.strip().lower(): value.strip().strip("'") for name, _, value in pairs}
 
 
+def check_slots(postgres: Postgres, name: str, value: str) -> None:
+    """PostgreSQL does not start with a slot that its parameters do not allow."""
+    slots = postgres.run(SLOTS)
+    if name == "wal_level" and value.lower() != "logical":
+        if logical := [slot for slot, is_logical in slots if is_logical]:
+            raise Refusal(f"the slot {logical[0]} needs the wal_level logical; drop the slot first")
+    if name == "max_replication_slots" and (value or "10").isdecimal():
+        if int(value or "10") < len(slots):
+            raise Refusal(f"the server has {len(slots)} replication slots; drop some first")
+
+
 def check(home: Home, postgres: Postgres, name: str, value: str) -> None:
     if name in KEPT or name in patroni_api.own_parameters(home) or "recovery_target" in name:
         raise Refusal(f"Asterias sets the parameter {name} itself")
     if "." in name:  # of an extension, which may not be loaded yet
         return
+    check_slots(postgres, name, value)
     if name.endswith("_preload_libraries"):
         for library in filter(None, map(str.strip, value.split(","))):
             if not os.path.exists(home.tool(f"../lib/{library}.so")):
@@ -100,3 +116,18 @@ def keep_shared(state: State) -> None:
     if state.leads() and (shared := json.loads(state.keys.get("config", "{}"))):
         if changes := shared_changes(shared, state.settings, bool(state.synchronous())):
             patroni_api.ask(state.home, "PATCH", "/config", changes)
+
+
+def altered(postgres: Postgres) -> list[str]:
+    """The parameters from `alter system`, which override all others, and reach no standby."""
+    with CHECKING:
+        return [name for (name,) in postgres.run(ALTERED)]
+
+
+def watch_altered(state: State) -> None:
+    """Commits, failovers and backups depend on the parameters that Asterias sets."""
+    own, names = (*patroni_api.own_parameters(state.home), "synchronous_standby_names"), []
+    if state.role != "starting":
+        with Postgres(state.home) as postgres:
+            names = [name for name in altered(postgres) if name in own]
+    state.note(altered=", ".join(names))

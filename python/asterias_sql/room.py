@@ -78,6 +78,7 @@ class Room:
         work = time.thread_time() - began
         pause = max(1, IDLE_TIMES_OF_LOOK * work, min(10, now.room >> 32))
         self.last, self.look_at = now, now.at + pause
+        self.state.room_bytes = now.room
         self.state.disk_percent = 100 * now.lasting // self.bytes_most
         if before and self.state.role != "starting" and fills_soon(before, now, pause):
             self._end(spilling(before, now))

@@ -28,11 +28,11 @@ WAITING = """
     select pid || ' ' || query_start from pg_stat_activity where wait_event = 'SyncRep'"""
 CONFIRMING = """
     select current_setting('synchronous_standby_names'), count(*) from pg_stat_replication
-    where sync_state = 'sync'"""
+    where sync_state = 'sync' and usename = 'asterias_replication'"""
 
 
 def standbys_needed(names: str) -> int:
-    """Patroni writes `2 (a,b)`, one name, a star, or nothing."""
+    """Patroni writes `2 (a,b)`, one name, or nothing."""
     count = names.partition(" (")[0]
     return int(count) if count.isdecimal() else int(bool(names))
 
@@ -78,7 +78,9 @@ class State:
         self.lags: dict[int, int] = {}  # by node; only on the primary
         self.commits_wait, self.waits = False, Waits()  # likewise
         self.backup_ms = self.disk_percent = 0
+        self.room_bytes: int | None = None
         self.troubles: dict[str, str] = {}
+        self.notes: dict[str, str] = {}  # further attributes of the report, unless they are empty
         self.naming = threading.Lock()  # held while the names of databases are changed
         self.postgres: Postgres | None = None
         self.positions = Positions()
@@ -96,6 +98,9 @@ class State:
         """The standbys that Patroni may promote, by their nodes."""
         members = json.loads(self.keys.get("sync") or "{}").get("sync_standby") or ""
         return {node_of(member): member for member in members.split(",") if member}
+
+    def note(self, **attributes: str) -> None:
+        self.notes.update(attributes)
 
     def refresh(self) -> None:
         # While the cluster elects a leader, the copy stays what it was.
@@ -134,6 +139,7 @@ class State:
     def _report(self) -> None:
         report = {"node": self.home.node, "role": self.role, "backup_ms": self.backup_ms}
         report |= {f"trouble_{duty}": text for duty, text in self.troubles.copy().items()}
+        report |= {name: text for name, text in self.notes.copy().items() if text}
         report |= {"version": self.home.secrets["version"], "installed": " ".join(installed())}
         if not self.etcd.has_sql_port:
             report["lacks_port"] = 1

@@ -88,19 +88,24 @@ def refused_parameters(home: Home, postgres: Postgres, new: Path, version: str) 
             yield f"PostgreSQL {version} refuses {name} ({reason}). Run {reset}"
 
 
+def unlogged(home: Home, postgres: Postgres) -> Iterator[tuple[str, str]]:
+    for (name,) in postgres.run("select datname from pg_database where datallowconn"):
+        with Postgres(home, name) as database:
+            if tables := database.value(UNLOGGED):
+                yield name, tables
+
+
 def losses(home: Home, postgres: Postgres) -> Iterator[str]:
     for (slot,) in postgres.run("select slot_name from pg_replication_slots where not temporary"):
         yield (
             f"the replication slot {slot} would be lost. Let its consumer read all changes and "
             "drop the slot, or add --force"
         )
-    for (name,) in postgres.run("select datname from pg_database where datallowconn"):
-        with Postgres(home, name) as database:
-            if tables := database.value(UNLOGGED):
-                yield (
-                    f"these unlogged tables and sequences of {name} would be emptied: {tables}. "
-                    "Keep them with alter table NAME set logged, or add --force"
-                )
+    for name, tables in unlogged(home, postgres):
+        yield (
+            f"these unlogged tables and sequences of {name} would be emptied: {tables}. "
+            "Keep them with alter table NAME set logged, or add --force"
+        )
 
 
 def obstacles(home: Home, postgres: Postgres, version: str, is_forced: bool) -> list[str]:

@@ -1,5 +1,7 @@
 #include "facet/sql/findings.h"
 
+#include <algorithm>
+
 #include "core/catalogue/applications.h"
 #include "core/catalogue/regions.h"
 #include "core/placement/fit.h"
@@ -26,6 +28,64 @@ std::string shortfall_of(const Server& server, const catalogue::Catalogue& known
     for (const Copy& copy : server.copies)
         group.voters.push_back({NodeId(copy.node)});
     return shortfall(view, group);
+}
+
+constexpr uint64_t kSynchronousMost = 2;  // as in patroni_api.py
+
+// Returns `otherwise` unless a replica runs and does not follow the primary.
+std::string advice_for_missing(const Server& server, const std::string& otherwise) {
+    for (const Copy& copy : server.copies)
+        if (copy.role != Role::Primary && !copy.lag_seconds)
+            return "The replica on node " + std::to_string(copy.node) +
+                   " does not follow the primary yet. If it makes no progress for a minute, it is "
+                   "rebuilt by itself, provided that it can reach the TCP ports of the primary. " +
+                   (server.copies.size() < server.setting("copies") ? otherwise : "");
+    return otherwise;
+}
+
+void judge_copy(const Server& server, const Copy& copy, const std::string& look, const auto& say) {
+    using admin::FindingCode;
+    using std::to_string;
+    const std::string &name = server.name, node = "node " + to_string(copy.node);
+    const std::string shell = "asterias sql shell " + name + " --superuser";
+    const std::string place = copy.role == Role::Primary ? " in " + shell : " on that standby";
+    if (copy.lag_seconds >= server.setting("lag_seconds"))
+        say(FindingCode::SqlStandbyLag,
+            "lags by " + to_string(*copy.lag_seconds) + " s on " + node +
+                ", so that standby receives no reads",
+            "Check the disk and the network of that node, and whether a long query holds up its "
+            "replay.");
+    if (copy.disk_percent != 0)
+        say(FindingCode::SqlDiskNearlyFull,
+            "has used " + to_string(copy.disk_percent) + " % of its disk on " + node +
+                ", and that copy stops at 100 %",
+            "Run asterias sql set " + name +
+                " with a larger --disk, and then asterias sql restart " + name + ".");
+    if (!copy.full_slot.empty())
+        say(FindingCode::SqlDiskNearlyFull,
+            "keeps " + to_string(copy.full_slot_bytes >> 20) + " MiB of WAL on " + node +
+                " for the replication slot " + copy.full_slot + ", which can fill its disk",
+            "Start the consumer of the slot. If no consumer needs its changes, run select "
+            "pg_drop_replication_slot('" +
+                copy.full_slot + "')" + place +
+                ". The parameter max_slot_wal_keep_size gives slots up before the disk is full.");
+    if (!copy.lost_slots.empty())
+        say(FindingCode::SqlTaskFailing,
+            "has lost the changes of these replication slots on " + node + ": " + copy.lost_slots,
+            "A failover or max_slot_wal_keep_size has caused that. Run select "
+            "pg_drop_replication_slot('SLOT')" +
+                place + ", and let the consumer copy the tables again.");
+    if (!copy.impostor.empty())
+        say(FindingCode::SqlTaskFailing,
+            "has disconnected a consumer of the role " + copy.impostor +
+                ", which had the name of a standby and could have confirmed commits",
+            "Give the consumer another application_name. The finding ends ten minutes later.");
+    if (!copy.altered.empty())
+        say(FindingCode::SqlTaskFailing,
+            "may lose commits, because ALTER SYSTEM has overridden " + copy.altered + " on " + node,
+            "Run alter system reset NAME and select pg_reload_conf()" + place + ".");
+    for (const std::string& trouble : copy.troubles)
+        say(FindingCode::SqlTaskFailing, "on " + node + " " + trouble, look);
 }
 
 }  // namespace
@@ -59,6 +119,10 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
         "Run asterias sql list " + name + " and asterias logs sql/" + name + "/NODE to see more.";
     const uint64_t wanted = server.setting("copies"), missing = server.missing_copies();
     const Copy* primary = server.find(Role::Primary);
+    const uint64_t promised = std::min(std::max<uint64_t>(wanted, 1) - 1, kSynchronousMost);
+    const uint64_t synchronous = std::ranges::count_if(server.copies, [](const Copy& copy) {
+        return copy.role == Role::Synchronous && copy.lag_seconds;
+    });
     if (!primary)
         say(FindingCode::SqlNoPrimary, "has no primary, so new connections wait",
             "A failover takes half a minute, and needs the last primary or a synchronous standby. "
@@ -68,10 +132,10 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
                 name + " --as NEW_NAME. " + look);
     else if (wanted > 1 && missing == wanted - 1)
         say(FindingCode::SqlNoStandby, "has no standby, so its commits wait",
-            "Start a node that holds one of its other copies, or add a node with --jobs. If a copy "
-            "stays in the state starting, let the nodes reach each other on all TCP ports. To "
-            "continue with one copy, run asterias sql set " +
-                name + " --copies 1. " + look);
+            advice_for_missing(
+                server,
+                "Start a node that holds one of its other copies, or add a node with --jobs. ") +
+                "To continue with one copy, run asterias sql set " + name + " --copies 1. " + look);
     else if (primary->commits_wait)
         say(FindingCode::SqlCommitsWaiting, "has commits that wait for a standby",
             "The primary stops waiting for a lost standby within half a minute. If the finding "
@@ -80,28 +144,23 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
     else if (missing > 0)
         say(FindingCode::SqlUnderReplicated,
             "has only " + to_string(wanted - missing) + " of its " + to_string(wanted) + " copies",
-            "Start the node that is down, or add a node with --jobs. " + look);
-    for (const Copy& copy : server.copies) {
-        const std::string node = "node " + to_string(copy.node);
-        if (copy.lag_seconds >= server.setting("lag_seconds"))
-            say(FindingCode::SqlStandbyLag,
-                "lags by " + to_string(*copy.lag_seconds) + " s on " + node +
-                    ", so that standby receives no reads",
-                "Check the disk and the network of that node.");
-        if (copy.disk_percent != 0)
-            say(FindingCode::SqlDiskNearlyFull,
-                "has used " + to_string(copy.disk_percent) + " % of its disk on " + node +
-                    ", and that copy stops at 100 %",
-                "Run asterias sql set " + name +
-                    " with a larger --disk, and then asterias sql restart " + name + ".");
-        for (const std::string& trouble : copy.troubles)
-            say(FindingCode::SqlTaskFailing, "on " + node + " " + trouble, look);
-    }
+            advice_for_missing(server, "Start the node that is down, or add a node with --jobs. ") +
+                look);
+    else if (synchronous < promised)
+        say(FindingCode::SqlUnderReplicated,
+            "has only " + to_string(synchronous) + " of its " + to_string(promised) +
+                " synchronous standbys, and no other standby can take over",
+            "A standby becomes synchronous some seconds after it has caught up. " + look);
+    for (const Copy& copy : server.copies)
+        judge_copy(server, copy, look, say);
     const uint64_t age = server.backup_age_seconds(now_ms);
     if (primary && age / 2 > server.setting("backup_seconds"))
         say(FindingCode::SqlBackupLate,
             "has made no base backup for " + to_string(age / 60) + " min",
             "Run asterias sql backup " + name + ".");
+    else if (primary && server.backup_ms == 0)
+        say(FindingCode::SqlBackupLate, "has reported no base backup, so it may not be restorable",
+            "The primary makes the first one by itself. " + look);
     return found;
 }
 

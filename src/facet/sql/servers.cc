@@ -25,6 +25,18 @@ bool has_role(const names::Instance& one, std::string_view role) {
     return own && *own == role;
 }
 
+void read_notes(const names::Instance& one, Copy& copy) {
+    const auto text = [&one](std::string_view name) {
+        const std::string* value = one.attribute(name);
+        return value ? *value : "";
+    };
+    copy.lost_slots = text("lost_slots");
+    copy.full_slot = text("full_slot");
+    copy.full_slot_bytes = number_in(one.attribute("full_slot_bytes")).value_or(0);
+    copy.impostor = text("impostor");
+    copy.altered = text("altered");
+}
+
 void read_copies(const names::Instances& all, Server& server) {
     const names::Instance* primary = nullptr;
     const auto timeline = [](const auto* one) { return number_in(one->attribute("timeline")); };
@@ -49,6 +61,7 @@ void read_copies(const names::Instances& all, Server& server) {
             for (const auto word : std::views::split(*installed, ' '))
                 if (const auto version = to_number<uint64_t>(std::string_view(word)))
                     copy.installed.push_back(*version);
+        read_notes(*one, copy);
         for (const auto& [name, value] : one->attributes)
             if (name.starts_with("trouble_")) copy.troubles.push_back(value);
         server.backup_ms =

@@ -40,6 +40,11 @@ struct Copy {
     uint64_t version = 0;  // the major version of PostgreSQL, or 0 from an earlier keeper
     std::vector<uint64_t> installed{};  // the major versions that its node has
     bool has_port = true;               // its node has an SQL port
+    std::string lost_slots{};           // the names of those that have lost their changes
+    std::string full_slot{};            // one whose WAL is large beside the room that is left
+    uint64_t full_slot_bytes = 0;
+    std::string impostor{};  // a role whose connection has lately had the name of a standby
+    std::string altered{};   // the parameters of Asterias that ALTER SYSTEM overrides
 
     // Whether its keeper takes part in moments, and can close and upgrade the server.
     bool has_current_keeper() const { return version != 0; }

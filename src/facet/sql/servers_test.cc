@@ -44,7 +44,7 @@ struct SqlServers : testing::Test {
     std::string said(int64_t now_ms = 0) const {
         std::string all;
         for (const auto& finding : judge(shop(), now_ms))
-            all += finding.what;
+            all += finding.what + ". " + finding.next;
         return all;
     }
 
@@ -130,7 +130,14 @@ TEST_F(SqlServers, FindingsFollowTheCopiesAndTheLastBackup) {
     EXPECT_TRUE(said().contains("its commits wait"));
     report(1, "primary", {{"lag_2", "0"}});
     EXPECT_TRUE(said().contains("only 2 of its 3 copies"));
-    report(1, "primary", {{"lag_2", "0"}, {"lag_3", "0"}, {"backup_ms", "60000"}});
+    Attributes whole{{"lag_2", "0"}, {"lag_3", "0"}, {"synchronous_2", "1"}};
+    report(1, "primary", whole);
+    EXPECT_TRUE(said().contains("only 1 of its 2 synchronous standbys"));
+    whole.emplace_back("synchronous_3", "1");
+    report(1, "primary", whole);
+    EXPECT_TRUE(said().contains("has reported no base backup"));
+    whole.emplace_back("backup_ms", "60000");
+    report(1, "primary", whole);
     EXPECT_EQ(said(180'000), "");
     EXPECT_TRUE(said(240'000).contains("no base backup for 3 min"));
 }
@@ -147,6 +154,27 @@ TEST_F(SqlServers, CommitsThatWaitAreCriticalAlthoughAStandbyFollows) {
 TEST_F(SqlServers, ADiskThatFillsIsNamedBeforeItsCopyStops) {
     report(2, "standby", {{"disk_percent", "83"}});
     EXPECT_TRUE(said().contains("83 % of its disk on node 2"));
+}
+
+TEST_F(SqlServers, OnlyAReplicaThatIsAbsentNeedsItsNodeStarted) {
+    report(1, "primary", {{"lag_2", "0"}});
+    report(2, "standby");
+    EXPECT_TRUE(said().contains("Start the node that is down"));
+    report(3, "starting");
+    EXPECT_TRUE(said().contains("The replica on node 3 does not follow"));
+    EXPECT_FALSE(said().contains("Start the node"));
+}
+
+TEST_F(SqlServers, SlotsAndWhatEndangersCommitsAreNamed) {
+    report(1, "primary",
+           {{"full_slot", "cdc"},
+            {"full_slot_bytes", "3145728"},
+            {"lost_slots", "a, b"},
+            {"impostor", "reader"},
+            {"altered", "fsync"}});
+    for (const char* words : {"3 MiB of WAL on node 1 for the replication slot cdc", "node 1: a, b",
+                              "of the role reader", "overridden fsync"})
+        EXPECT_TRUE(said().contains(words)) << words;
 }
 
 TEST(SqlArchive, NeedsABaseBackupAndAllWalBehindIt) {

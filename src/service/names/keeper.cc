@@ -478,6 +478,11 @@ std::vector<admin::Finding> Keeper::findings(const catalogue::Catalogue& known) 
                       ", so its DNS may return instances that have failed since",
             "Bring a majority of the replicas of @names back, or repair the network of this "
             "node."));
+    else if (copy_.own().state == Copy::State::Stale &&
+             !sql::Servers(copy_.own().directory).all().empty())
+        found.push_back(finding(FindingCode::NamesStale,
+                                node + " does not know the present state of the PostgreSQL servers",
+                                "Wait some seconds, until @names has a leader again."));
     if (!file_.trouble().empty())
         found.push_back(
             finding(FindingCode::NamesNotSaved,

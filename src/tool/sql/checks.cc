@@ -78,6 +78,14 @@ Result<> check_at_primary(Site& site, const std::string& server, json::Object wo
     return {};
 }
 
+void warn_of_new_primary(Site& site, const Server& server) {
+    if (!server.find(Role::Synchronous)) return;
+    if (const auto losses =
+            site.try_order(server.name, json::Object().add("verb", "losses"), kCheckTime))
+        for (const json::Value& note : losses->array("notes"))
+            site.caller.tell(printable(note.text.str()));
+}
+
 SqlOutcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server,
                                                 admin::Plan& plan) {
     const auto rooms = TRY(rooms_after_stop(site, server.name));

@@ -20,6 +20,8 @@ SqlOutcome<> expect_rights(Site& site, const std::string& server);
 // Errors: as Site::try_order().
 Result<> check_at_primary(Site& site, const std::string& server, json::Object words,
                           Duration patience, admin::Plan& plan);
+// Prints what PostgreSQL does not replicate, and a switchover therefore leaves behind.
+void warn_of_new_primary(Site& site, const Server& server);
 // Whether each replica would start again after a stop. Returns the nodes of the replicas.
 SqlOutcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server,
                                                 admin::Plan& plan);

@@ -255,6 +255,7 @@ SqlOutcome<> restart(Site& site, const Options& options) {
     std::ranges::partition(nodes, [&](uint64_t node) { return !primary || node != primary->node; });
     for (const uint64_t node : nodes)
         plan.steps.push_back("restart the replica on node " + std::to_string(node));
+    warn_of_new_primary(site, before);
     if (!TRY(may_act(site, options, plan))) return {};
     const Login login = TRY(new_login(site, before.name));
     TRY(inherit_outboxes(site, before.name));

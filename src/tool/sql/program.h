@@ -45,8 +45,8 @@ SqlOutcome<> expect_running(Site& site, const std::string& server);
 
 // The keeper with which a node starts a replica. Threading: a pure function.
 
-// A job stores the keeper of the version that created it. Keepers before 0.4.0 cannot follow a new
-// CA, so this gives such a job the present keeper. It leaves all other jobs as they are.
+// A job stores the keeper of the version that created it. Keepers before 0.5.0 can lose commits
+// and slots, so this gives such a job the present keeper. It leaves all other jobs as they are.
 void replace_early_keeper(port::Launch& launch);
 
 }  // namespace asterias::sql

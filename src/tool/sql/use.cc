@@ -9,6 +9,7 @@
 #include "proto/http/url.h"
 #include "runtime/epoll/system.h"
 #include "runtime/epoll/tls/certificates.h"
+#include "tool/sql/checks.h"
 #include "tool/sql/program.h"
 #include "tool/sql/site.h"
 #include "tool/sql/words.h"
@@ -254,6 +255,7 @@ SqlOutcome<> switch_over(Site& site, const Options& options) {
                          server.name + " has no synchronous standby now; see asterias sql list");
     const uint64_t from = server.find(Role::Primary)->node;
     uint64_t to = from;
+    warn_of_new_primary(site, server);
     TRY(site.order(server.name, json::Object()
                                     .add("verb", "switchover")
                                     .add("from", from)

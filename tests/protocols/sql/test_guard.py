@@ -116,3 +116,32 @@ print(one._client.lease_keepalive(one._lease))
 """
     done = play(cluster.nodes[0], script)
     assert done.stdout == "600\n", done.stderr
+
+
+def test_no_client_can_be_the_standby_that_commits_wait_for(cluster, tmp_path):
+    script = f"""
+from types import SimpleNamespace as Some
+from patroni.postgresql.config import ConfigWriter
+with ConfigWriter("{tmp_path}/conf") as writer:
+    writer.write_param("synchronous_standby_names", "*")
+name = open("{tmp_path}/conf").read().split("'")[1]
+senders = [dict(pid=pid, application_name="node2_b") for pid in (7, 8)]
+known = dict(synchronous_standby_names=name, pg_stat_replication=senders)
+postgres = Some(_cluster_info_state_get=known.get, query=lambda _: [(8,)])
+print(len(name) > 63, guard.Postgresql.synchronous_standby_names(postgres))
+print([sender["pid"] for sender in guard.Postgresql.pg_stat_replication(postgres)])
+"""
+    done = play(cluster.nodes[0], script)
+    assert done.stdout == "True *\n[8]\n", done.stderr
+
+
+def test_a_fresh_copy_is_not_recovered_as_a_crashed_primary(cluster, tmp_path):
+    script = f"""
+from types import SimpleNamespace as Some
+guard.plain_crash_recovery = lambda ha: "single user"
+for _ in range(2):
+    print(guard.Ha._handle_crash_recovery(Some(state_handler=Some(data_dir="{tmp_path}"))))
+    open("{tmp_path}/backup_label", "w")
+"""
+    done = play(cluster.nodes[0], script)
+    assert done.stdout == "single user\nNone\n", done.stderr

@@ -9,7 +9,7 @@ import pytest
 from _cluster import ROOT
 
 sys.path.insert(0, str(ROOT / "python"))
-from asterias_sql import archive, backups, outbox, parameters, placing, room  # noqa: E402
+from asterias_sql import archive, backups, outbox, parameters, placing, room, slots  # noqa: E402
 from asterias_sql.connection import Access, AsteriasError, Connection, fields  # noqa: E402
 from asterias_sql.placing import Node, next_step  # noqa: E402
 from asterias_sql.state import Positions, Waits, standbys_needed  # noqa: E402
@@ -157,6 +157,19 @@ def test_patronis_settings_follow_those_of_the_server():
     assert changes("-1", copies=1, has_standby=False) == {"synchronous_mode_strict": False}
     assert changes("-1", has_standby=False, is_strict=False) == {}
     assert changes("-1", is_strict=False) == {"synchronous_mode_strict": True}
+
+
+def test_a_slot_moves_with_its_first_snapshot_and_reads_each_segment_from_its_timeline(tmp_path):
+    files = {"pg_replslot/cdc/state": bytes(96) + (0x1_0000_0020).to_bytes(8, sys.byteorder)}
+    files |= {"pg_logical/snapshots/1-20.snap": b"", "pg_logical/mappings/map-1": b""}
+    others = [f"pg_logical/snapshots/{name}.snap" for name in ("0-FF", "1-100")]
+    for name in *files, *others, "pg_replslot/half.tmp/state":
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(files.get(name, b""))
+    assert list(slots.files_of(tmp_path)) == [tmp_path / name for name in files]
+    (tmp_path / "00000004.history").write_text("1\t0/2000028\tx\n\n3\t0/4000000\tx\n")
+    names = slots.segments_between(tmp_path, 4, 0x1000100, 0x5000028)
+    assert [(name[7], name[23]) for name in names] == list(zip("1334", "1234"))
 
 
 def test_only_growth_that_is_about_to_fill_the_disk_ends_a_statement(tmp_path):

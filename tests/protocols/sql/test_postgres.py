@@ -1,4 +1,5 @@
 """The real PostgreSQL under the real Patroni. A server starts slowly, so each test does much."""
+import base64
 import glob
 import itertools
 import os
@@ -11,6 +12,7 @@ import psycopg2
 import pytest
 from _cli import REFUSED
 from _cluster import Cluster, run
+from _etcd import b64, serving
 from _programs import needs_sandbox
 from _secure import SecureCluster
 from _sql import PATIENCE, Ledger, Site, ask, at
@@ -51,6 +53,11 @@ def use_real_clients(url, nodes):
             link.execute("select pg_sleep(%s)", [PATIENCE])
 
 
+def etcd_values(node):
+    found = serving(node.etcd).ask("kv/range", {"key": b64("/"), "range_end": b64("0")})
+    return b" ".join(base64.b64decode(one.get("value", "")) for one in found["kvs"])
+
+
 def test_clients_work_and_no_commit_is_lost_with_the_primary():
     with Site(Cluster()) as site:
         made = site.json("sql", "create", "shop")
@@ -64,9 +71,14 @@ def test_clients_work_and_no_commit_is_lost_with_the_primary():
             job = f"sql/shop/{roles['primary'].number}"
             erasure = site.run("kill", job, "--erase", code=REFUSED)
             assert "no primary on another node" in erasure.stderr
+            admin = site.json("sql", "shell", "shop", "--superuser")["url"]
+            ask(admin, "select pg_create_physical_replication_slot('mine', true)")
+            poll(lambda: b'"mine"' in etcd_values(roles["primary"]), PATIENCE, "the list of slots")
             roles["primary"].kill()
             ledger.goes_on()
             poll(lambda: "2 of its 3" in site.run("why", code=None).stdout, PATIENCE, "the finding")
+            assert "mine" in site.finding("lost the changes of these replication slots")
+            ask(admin, "select pg_drop_replication_slot('mine')")
             roles["primary"].start()
             assert site.whole()["primary"] is not roles["primary"]
         with site.nodes[0].resp_client() as client:
@@ -97,6 +109,9 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
             assert site.json("sql", verb, "shop", *more, "--dry-run")["outcome"] == "planned"
         assert site.json("ps")["programs"][0]["copies"][0]["ports"] == program["copies"][0]["ports"]
 
+        superuser = site.json("sql", "shell", "shop", "--superuser")["url"]
+        ask(superuser, "select pg_create_physical_replication_slot('mine')")
+        ask(shop, "create unlogged table fleeting as select 7")
         # Kubernetes does this to a volume with an fsGroup.
         subprocess.run(["chmod", "-Rf", "g+rwX", f"{site.nodes[0].data}/programs"])
         site.run("sql", "restart", "shop")
@@ -105,7 +120,6 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
         site.cluster.login = site.cluster.operator.login()
         ask(shop, "create function version() returns text return 'mine'")
         ask(shop, "alter database shop set search_path = public, pg_catalog")
-        superuser = site.json("sql", "shell", "shop", "--superuser")["url"]
         assert ask(superuser, "select version()") != ["mine"]
         site.run("sql", "shell", "shop", "--", "-c", "create table orders as select 7")
         site.run("sql", "outbox", "blog", "--topic", "news")
@@ -124,6 +138,8 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
         ask(superuser, "alter subscription feed disable")
         ask(superuser, "alter subscription feed set (slot_name = none)")
         assert ask(shop, "select to_regclass('orders')") == [None]
+        assert ask(shop, "select slot_name from pg_replication_slots") == ["mine"]
+        assert ask(shop, "table fleeting") == [7]
         with pytest.raises(psycopg2.OperationalError, match="password authentication"):
             ask(shop, "select 1", host="older.sql.asterias")
         site.until(lambda server: "older_blog" in server["databases"], "its databases", "older")

@@ -1,0 +1,170 @@
+"""PostgreSQL beside a consumer of its changes: who confirms a commit, and what becomes of slots."""
+import contextlib
+import pathlib
+import select
+import signal
+from collections.abc import Iterator
+from typing import Any
+
+import psycopg2
+import pytest
+from _cluster import HOST, Cluster
+from _machines import send
+from _sql import PATIENCE, Site, ask, at, family_of
+from _tap import poll
+from psycopg2.extensions import make_dsn
+from psycopg2.extras import LogicalReplicationConnection, PhysicalReplicationConnection
+
+pytestmark = pytest.mark.soak("sql_slots")
+
+SLOTS = "select slot_name || ' ' || slot_type from pg_replication_slots order by 1"
+CHANGES = """
+    select substring(data from ':(\\d+)$')::int from pg_logical_slot_{}_changes('cdc', null, null)
+    where data like '%INSERT%'"""
+
+
+def create(site: Site, *options: object) -> tuple[str, str]:
+    """Returns the connection strings of the application and of a superuser."""
+    url = site.create("shop", "--memory", "512MiB", *options)
+    site.run("sql", "set", "shop", "--parameter", "wal_level=logical")
+    site.run("sql", "restart", "shop")
+    admin = site.json("sql", "shell", "shop", "--superuser")["url"]
+    ask(admin, "alter role shop replication")
+    ask(url, "create table orders (n int)")
+    ask(url, "select pg_create_logical_replication_slot('cdc', 'test_decoding')")
+    return url, admin
+
+
+@contextlib.contextmanager
+def consuming(url: str, name: str) -> Iterator[Any]:
+    factory = LogicalReplicationConnection
+    link = psycopg2.connect(url, application_name=name, connection_factory=factory)
+    with contextlib.closing(link):
+        cursor = link.cursor()
+        cursor.start_replication("cdc")
+        yield cursor
+
+
+def confirm_until(cursor: Any, words: bytes) -> None:
+    def look() -> bool:
+        select.select([cursor], [], [], 1)
+        if message := cursor.read_message():
+            cursor.send_feedback(flush_lsn=message.data_start, force=True)
+        return bool(message and words in message.payload)
+
+    poll(look, PATIENCE, f"the change {words!r}")
+
+
+def test_confirmation() -> None:
+    """No consumer confirms a commit for a standby that is lost, whatever name it takes."""
+    with Site(Cluster()) as site:
+        url, admin = create(site, "--copies", 2, "--replace-after", "1h")
+        roles = site.whole()
+        url, admin = (make_dsn(one, **at(roles["primary"].sql)) for one in (url, admin))
+        with pytest.raises(psycopg2.OperationalError, match="pg_hba.conf|no database"):
+            psycopg2.connect(url, connection_factory=PhysicalReplicationConnection)
+        (standby,) = ask(url, "show synchronous_standby_names")
+        frozen = family_of(roles["synchronous"].process.pid)[2:]
+        send(frozen, signal.SIGSTOP)
+        try:
+            site.finding("has no standby")
+            names = "show synchronous_standby_names"
+            poll(lambda: ask(url, names) != [standby], PATIENCE, "the end of the standby")
+            with consuming(url, *ask(url, names)) as cursor:
+                waiting = psycopg2.connect(url, async_=True)
+                psycopg2.extras.wait_select(waiting)
+                insert = waiting.cursor()
+                insert.execute("insert into orders values (1)")
+                confirm_until(cursor, b"COMMIT")
+                confirmed = "select sync_state from pg_stat_replication where flush_lsn is not null"
+                assert poll(lambda: ask(admin, confirmed), PATIENCE, "the feedback") == ["async"]
+                assert ask(admin, "select 1 from pg_stat_activity where wait_event = 'SyncRep'")
+                assert ask(url, "table orders") == []
+        finally:
+            send(frozen, signal.SIGCONT)
+        psycopg2.extras.wait_select(waiting)
+        waiting.close()
+        with pytest.raises(psycopg2.Error), consuming(url, standby.upper()) as cursor:
+            confirm_until(cursor, b"the end of the connection")
+        site.finding("consumer of the role shop")
+        ask(admin, "alter system set synchronous_standby_names = '*'")
+        site.finding("has overridden synchronous_standby_names")
+
+
+def test_changes_of_the_primary() -> None:
+    """Slots keep each unread change through restarts and switchovers, and fail after a failover."""
+    with Site(Cluster()) as site:
+        url, admin = create(site, "--disk", "2GiB")
+        ask(url, "select pg_create_physical_replication_slot('held', true)")
+        ask(url, "create unlogged table fleeting as select 7")
+        # The slot begins to read inside this transaction, and needs a snapshot to go on there.
+        with contextlib.closing(psycopg2.connect(url)) as first:
+            with contextlib.closing(psycopg2.connect(url)) as second:
+                first.cursor().execute("insert into orders values (0)")
+                ask(admin, "checkpoint")
+                assert ask(url, CHANGES.format("get")) == []
+                second.cursor().execute("insert into orders values (1)")
+                first.commit()
+                ask(admin, "checkpoint")
+                assert ask(url, CHANGES.format("get")) == [0]
+                second.commit()
+        for _ in range(28):  # more than a quarter of the room
+            ask(admin, "select pg_logical_emit_message(true, '', ''), pg_switch_wal()")
+        assert "pg_drop_replication_slot('held')" in site.finding("which can fill its disk")
+        ask(url, "select pg_replication_slot_advance('held', pg_current_wal_lsn())")
+        site.run("sql", "backup", "shop")
+        refusal = site.run("sql", "set", "shop", "--parameter", "wal_level=replica", code=None)
+        assert "the slot cdc needs" in refusal.stderr
+
+        def primary() -> Any:
+            def is_whole(server: Any) -> bool:
+                roles = sorted(copy["role"] for copy in server["copies"])
+                return roles == ["primary", "synchronous", "synchronous"]
+
+            copies = site.until(is_whole, "all replicas")["copies"]
+            return site.numbered(*(one["node"] for one in copies if one["role"] == "primary"))
+
+        expected = [1]
+
+        def expect_slots() -> None:
+            expected.append(len(expected) + 1)
+            ask(url, f"insert into orders values ({expected[-1]})")
+            assert ask(url, SLOTS) == ["cdc logical", "held physical"]
+            assert ask(url, CHANGES.format("peek")) == expected
+
+        # The successor is a new replica, which has none of the older WAL.
+        old = primary()
+        standbys = [site.numbered(n) for n in (1, 2, 3) if n != old.number]
+        heir = min(standbys, key=lambda node: node.number)
+        site.run("kill", f"sql/shop/{heir.number}", "--erase")
+        site.until(lambda server: len(server["copies"]) == 2, "the end of the replica")
+        primary()
+        assert "fleeting" in site.run("sql", "switchover", "shop").stderr
+        assert primary() is heir
+        expect_slots()
+        site.run("sql", "restart", "shop")
+        expect_slots()
+        stopped = primary()
+        port = site.port_of(stopped)
+        with consuming(make_dsn(url, **at((HOST, port))), "confirms nothing"):
+            assert stopped.terminate(PATIENCE) == 0
+        stopped.start()
+        assert primary() is not stopped
+        expect_slots()
+
+        def folders() -> list[str]:
+            pattern = "programs/*/*/postgres/pg_replslot/*"
+            return [one.name for n in site.nodes for one in pathlib.Path(n.data).glob(pattern)]
+
+        poll(lambda: sorted(folders()) == ["cdc", "held"], PATIENCE, "slots on the primary alone")
+        killed = primary()
+        killed.kill()
+        site.finding("lost the changes of these replication slots")
+        killed.start()
+        with pytest.raises(psycopg2.errors.DuplicateObject):
+            ask(url, "select pg_create_logical_replication_slot('cdc', 'test_decoding')")
+        with pytest.raises(psycopg2.Error, match="physical"):
+            ask(url, CHANGES.format("peek"))
+        ask(url, "select pg_drop_replication_slot(slot_name) from pg_replication_slots")
+        site.whole()
+        poll(lambda: not folders(), PATIENCE, "the end of the former primary's slots")
