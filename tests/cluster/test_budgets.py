@@ -153,3 +153,30 @@ def test_clients_leave_descriptors_for_peers_probes_and_the_engine(start_cluster
         assert established.call("GET", "key") == b"value"
         assert surely(restarted, "FILE.GET", "b/file") == content
         fetch(node.http, "/metrics")
+
+
+def test_new_clients_displace_no_client_of_another_port_and_probes_get_in(start_cluster):
+    cluster = Cluster(nodes=1, mqtt=True)
+    cluster.nodes[0].prefix = ["prlimit", "--nofile=500"]
+    (node,) = start_cluster(cluster).nodes
+    with contextlib.ExitStack() as stack:
+
+        def admitted(address, hello, welcome):
+            clients = []
+            for _ in range(300):  # the refused ones stay connected too
+                client = stack.enter_context(socket.create_connection(address, PATIENCE))
+                with contextlib.suppress(OSError):
+                    client.sendall(hello)
+                    if client.recv(100) == welcome:
+                        clients.append(client)
+            return clients
+
+        devices = admitted(node.mqtt, b"\x10\x0c\0\4MQTT\4\2\0\0\0\0", b"\x20\2\0\0")
+        assert 100 < len(devices) < 300
+        assert len(admitted(node.resp, b"PING\r\n", b"+PONG\r\n")) < 10
+        fetch(node.http, "/livez")
+        assert "the limit maxclients has refused" in fetch(node.http, "/v1/why")
+        for device in devices:
+            device.sendall(b"\xc0\0")
+            assert device.recv(100) == b"\xd0\0", "a ping of MQTT"
+    assert surely(node, "PING") == "PONG"

@@ -116,30 +116,34 @@ DoorOptions Doors::options_of(std::string_view name, const port::Address& addres
                         .descriptors = [this, name] { return spare_for(name); }};
     if (!host_.listen) return options;
     options.listen = [this, name, spare = options.descriptors](const auto& at, Acceptor acceptor) {
-        acceptor.accept = shedding(name, std::move(acceptor.accept));
-        if (acceptor.encrypted) acceptor.encrypted = shedding(name, std::move(acceptor.encrypted));
+        if (acceptor.connections_max > 0)
+            acceptor.accept = [this, name, take = std::move(acceptor.accept)](auto one) mutable {
+                make_room_for(name);
+                take(std::move(one));
+            };
         return host_.listen(at, std::move(acceptor), spare);
     };
     return options;
 }
 
 // Other protocols leave some descriptors for HTTP, so an operator can inspect a full node.
+size_t Doors::kept_for(std::string_view name) const {
+    return name == "http" ? std::min<size_t>(32, host_.descriptors / 16) : 0;
+}
+
 size_t Doors::spare_for(std::string_view name) const {
-    const size_t kept = std::min<size_t>(32, host_.descriptors / 16);
     size_t spare = host_.descriptors;
     for (const Entry& entry : doors_)
         if (entry.name != name)
-            spare -= std::min(spare,
-                              std::max(entry.door->connections(), entry.name == "http" ? kept : 0));
+            spare -= std::min(spare, std::max(entry.door->connections(), kept_for(entry.name)));
     return spare;
 }
 
-port::AcceptHandler Doors::shedding(std::string_view name, port::AcceptHandler accept) {
-    return [this, name, take = std::move(accept)](auto connection) mutable {
-        take(std::move(connection));
-        for (const Entry& entry : doors_)
-            if (entry.name != name) entry.door->shed();
-    };
+void Doors::make_room_for(std::string_view name) {
+    const Door& own = *std::ranges::find(doors_, name, &Entry::name)->door;
+    if (own.connections() < spare_for(name)) return;
+    for (const Entry& entry : doors_)
+        if (entry.door->connections() > kept_for(entry.name) && entry.door->give_way()) return;
 }
 
 std::expected<void, Doors::Failure> Doors::listen() {

@@ -79,8 +79,9 @@ private:
         bool writes;
     };
     DoorOptions options_of(std::string_view name, const port::Address& address);
+    size_t kept_for(std::string_view name) const;
     size_t spare_for(std::string_view name) const;
-    port::AcceptHandler shedding(std::string_view name, port::AcceptHandler accept);
+    void make_room_for(std::string_view name);
     void review_workers();
     bool may_run(const Post& post) const;
     port::Task<> adjust_workers();

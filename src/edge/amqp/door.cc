@@ -58,10 +58,7 @@ public:
                 {"amqp-buffers-bytes-max",
                  std::max({parts_.unfinished_bytes, parts_.unread_bytes, parts_.queued_bytes})}};
     }
-    void shed() override {
-        if (Connection* last = connections_.surplus())
-            last->shut_down("this node has too many connections");
-    }
+    bool give_way() override { return connections_.give_way(); }
     void tune() override {
         for (Connection& connection : connections_.all())
             connection.review_user();

@@ -266,7 +266,7 @@ public:
     size_t connections() const override { return server_.connections(); }
     void list(edge::Roll& roll) override { server_.list(roll); }
     limits::Uses uses() const override { return server_.uses(); }
-    void shed() override { server_.shed(); }
+    bool give_way() override { return server_.give_way(); }
     void tune() override { server_.tune(); }
     port::Task<> close() override {
         shared_.is_closing = true;

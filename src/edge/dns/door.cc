@@ -168,9 +168,10 @@ public:
     size_t connections() const override { return sessions_.size(); }
     limits::Uses uses() const override { return {{"dns-connections-max", connections()}}; }
     // Closes the oldest connection, because a resolver needs a connection only briefly.
-    void shed() override {
-        if (sessions_.size() > std::min(kConnectionsMax, options_.descriptors()))
-            sessions_.pop_front();
+    bool give_way() override {
+        if (sessions_.empty()) return false;
+        sessions_.pop_front();
+        return true;
     }
     port::Task<> close() override {
         udp_.reset();
@@ -183,7 +184,7 @@ private:
     void accept(std::unique_ptr<port::Connection> socket) {
         const auto at = sessions_.emplace(sessions_.end(), shard_, responder_, std::move(socket));
         at->start([this, at] { sessions_.erase(at); });
-        shed();
+        if (sessions_.size() > std::min(kConnectionsMax, options_.descriptors())) give_way();
     }
 
     port::Shard& shard_;

@@ -271,9 +271,7 @@ public:
                  std::max({parts_.request_bytes, parts_.buffers.gathered_bytes,
                            parts_.buffers.unread_bytes, parts_.watched_bytes})}};
     }
-    void shed() override {
-        if (Connection* last = connections_.surplus()) last->shut_down();
-    }
+    bool give_way() override { return connections_.give_way(); }
     void tune() override {
         for (Connection& connection : connections_.all())
             connection.review_users();

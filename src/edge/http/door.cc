@@ -499,19 +499,12 @@ size_t Door::room() const {
 
 // At the connection limit, closes the oldest connection that has no request in progress, so that
 // silent clients cannot lock out a reader of /metrics.
-bool Door::close_idle() {
+bool Door::give_way() {
     auto& sessions = parts_->sessions;
     const auto idle = std::ranges::find_if(sessions, [](auto& s) { return s.second.idle(); });
     if (idle == sessions.end()) return false;
     sessions.erase(idle);
     return true;
-}
-
-void Door::shed() {
-    auto& sessions = parts_->sessions;
-    if (sessions.size() <= room() || close_idle()) return;
-    for (auto newest = sessions.rbegin(); newest != sessions.rend(); ++newest)
-        if (!newest->second.finishing()) return newest->second.finish();
 }
 
 void Door::tune() {
@@ -520,7 +513,7 @@ void Door::tune() {
 }
 
 void Door::accept(bool encrypted, std::unique_ptr<port::Connection> connection) {
-    if (parts_->sessions.size() >= room() && !close_idle()) return parts_->turn_away(*connection);
+    if (parts_->sessions.size() >= room() && !give_way()) return parts_->turn_away(*connection);
     const uint64_t id = next_session_++;
     parts_->sessions.try_emplace(id, *parts_, id, std::move(connection), encrypted);
 }

@@ -31,14 +31,13 @@ public:
     size_t connections() const override;
     void list(edge::Roll& roll) override;
     limits::Uses uses() const override;
-    void shed() override;
+    bool give_way() override;
     void tune() override;
     // Waits for the handlers that run.
     port::Task<> close() override;
 
 private:
     size_t room() const;
-    bool close_idle();
     void accept(bool encrypted, std::unique_ptr<port::Connection> connection);
 
     const std::unique_ptr<DoorParts> parts_;

@@ -441,9 +441,7 @@ public:
         return {{"kafka-connections-max", connections()},
                 {"kafka-buffers-bytes-max", std::max(parts_.request_bytes, parts_.response_bytes)}};
     }
-    void shed() override {
-        if (Connection* last = connections_.surplus()) last->end();
-    }
+    bool give_way() override { return connections_.give_way(); }
     void tune() override {
         for (Connection& connection : connections_.all())
             connection.review_user();

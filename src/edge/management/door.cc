@@ -296,7 +296,7 @@ public:
     limits::Uses uses() const override {
         return {{"management-list-bytes-max", shared_.list_bytes}};
     }
-    void shed() override { server_.shed(); }
+    bool give_way() override { return server_.give_way(); }
     void tune() override { server_.tune(); }
     port::Task<> close() override { return server_.close(); }
 

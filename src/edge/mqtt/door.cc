@@ -59,10 +59,7 @@ public:
                 {"mqtt-buffers-bytes-max", std::max({parts_.unfinished_bytes, parts_.unread_bytes,
                                                      parts_.holder.queued_bytes()})}};
     }
-    void shed() override {
-        if (Connection* last = connections_.surplus())
-            last->fail({Reason::Busy, "this node has too many connections"});
-    }
+    bool give_way() override { return connections_.give_way(); }
     void tune() override {
         for (Connection& connection : connections_.all())
             connection.review_user();

@@ -69,9 +69,7 @@ public:
     void list(edge::Roll& roll) override {
         roll.take(std::ranges::subrange(parts_.guests.lower_bound(roll.from), parts_.guests.end()));
     }
-    void shed() override {
-        if (connections() > parts_.options.descriptors()) parts_.make_room();
-    }
+    bool give_way() override { return parts_.close_idle(); }
     void tune() override {
         for (auto& [id, guest] : parts_.guests)
             guest->review();

@@ -16,14 +16,17 @@ bool ProxyParts::has_no_copy() const {
     });
 }
 
+bool ProxyParts::close_idle() {
+    if (pool.close_one() || trunks.close_one()) return true;
+    const auto idle = std::ranges::find_if(guests, [](auto& one) { return one.second->is_idle(); });
+    if (idle == guests.end()) return false;
+    guests.erase(idle);
+    return true;
+}
+
 bool ProxyParts::make_room() {
-    while (descriptors() >= options.descriptors()) {
-        if (pool.close_one() || trunks.close_one()) continue;
-        const auto idle =
-            std::ranges::find_if(guests, [](auto& one) { return one.second->is_idle(); });
-        if (idle == guests.end()) return false;
-        guests.erase(idle);
-    }
+    while (descriptors() >= options.descriptors())
+        if (!close_idle()) return false;
     return true;
 }
 

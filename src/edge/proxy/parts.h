@@ -69,6 +69,8 @@ struct ProxyParts {
     // Returns true if the node has just started and does not know the routes yet.
     bool has_no_copy() const;
     size_t descriptors() const { return clients + dials + pool.size() + trunks.size(); }
+    // Closes one idle connection. Returns false if there is none.
+    bool close_idle();
     // Closes idle connections to free a file descriptor. Returns false if none can be freed.
     bool make_room();
     // Destroys the guest later, never inside a callback of its connection.

@@ -112,7 +112,8 @@ void Door::list(edge::Roll& roll) {
 
 bool Door::take_seat() {
     const edge::Options& options = parts_->options;
-    if (connections() >= std::min(options.connections_max, options.shard_connections_max))
+    if (connections() >=
+        std::min({options.connections_max, options.shard_connections_max, options_.descriptors()}))
         return false;
     const auto& count = parts_->gateway.about.count_connections;
     if (!count || count(1) <= options.connections_max) return true;

@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <map>
 #include <ranges>
-#include <set>
 
 #include "base/awake.h"
 #include "edge/shared/door.h"
@@ -37,7 +36,15 @@ public:
     auto from(uint64_t id) { return std::ranges::subrange(all_.lower_bound(id), all_.end()); }
 
     // For one more connection. In a full door, the oldest one that gives way is destroyed.
-    bool make_room() { return size() < room() || drop_one(); }
+    bool make_room() { return size() < room() || give_way(); }
+    // Destroys the oldest connection that gives way. Returns false if none does.
+    bool give_way() {
+        for (auto at = all_.upper_bound(asked_to_); at != all_.end(); ++at) {
+            if (!rules_.may_give_way_later) asked_to_ = at->first;
+            if (at->second.give_way()) return all_.erase(at), true;
+        }
+        return false;
+    }
 
     // The constructor receives one more argument: a function that has the connection destroyed
     // after the present callback.
@@ -46,38 +53,16 @@ public:
         const uint64_t id = ++last_id_;
         all_.try_emplace(id, std::forward<Arguments>(arguments)..., [this, id] {
             shard_.post([self = anchor_.weak(), id] {
-                if (self.get()) self.get()->erase(id);
+                if (self.get()) self.get()->all_.erase(id);
             });
         });
         if (!timer_.running()) tick_after(rules_.tick_interval, 0);
-    }
-
-    // For Door::shed(). Returns the connection that the door has to end, or null. That is the
-    // newest one, apart from those that were returned before and are still ending.
-    Connection* surplus() {
-        if (size() - ending_.size() <= room() || drop_one()) return nullptr;
-        for (auto& [id, connection] : std::views::reverse(all_))
-            if (ending_.insert(id).second) return &connection;
-        return nullptr;
     }
 
 private:
     static constexpr size_t kTickedAtOnce = 4096;
 
     size_t room() const { return std::min(rules_.count_max, descriptors_()); }
-
-    void erase(uint64_t id) {
-        ending_.erase(id);
-        all_.erase(id);
-    }
-
-    bool drop_one() {
-        for (auto at = all_.upper_bound(asked_to_); at != all_.end(); ++at) {
-            if (!rules_.may_give_way_later) asked_to_ = at->first;
-            if (at->second.give_way()) return erase(at->first), true;
-        }
-        return false;
-    }
 
     void tick_after(Duration delay, uint64_t from) {
         timer_.start(delay, [this, delay, from, armed = shard_.clock().now()] {
@@ -107,7 +92,6 @@ private:
     const ConnectionRules rules_;
     Anchor<Connections> anchor_{*this};  // a connection may ask for its end while it is destroyed
     std::map<uint64_t, Connection> all_;
-    std::set<uint64_t> ending_;
     uint64_t last_id_ = 0, asked_to_ = 0;
     Timer timer_{shard_};
 };

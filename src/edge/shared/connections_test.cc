@@ -42,13 +42,10 @@ TEST_F(ConnectionsTest, StrangersGiveWayAndUsersAreAskedOnce) {
     EXPECT_EQ(guests.all().front().asked, 1);
 }
 
-TEST_F(ConnectionsTest, EachDescriptorThatIsTakenInOneTurnEndsAnotherConnection) {
-    add("abcd");
-    for (const size_t left : {3, 2, 2}) {
-        descriptors = left;
-        if (Guest* guest = guests.surplus()) guest->destroy();
-    }
-    shard.step();
+TEST_F(ConnectionsTest, OnlyStrangersGiveWayToAnotherDoor) {
+    add("a?b");
+    EXPECT_TRUE(guests.give_way());
+    EXPECT_FALSE(guests.give_way());
     EXPECT_EQ(names(), "ab");
 }
 

@@ -22,7 +22,8 @@ struct Acceptor {
     // If set, this handler gets the TLS connections and `accept` gets the plaintext ones. If empty,
     // a node with a certificate passes only TLS connections to `accept`.
     port::AcceptHandler encrypted{};
-    // The file descriptors reserved for this door. With 0, it borrows unused ones from other doors.
+    // The limit of this door, up to which other doors give way to it. With 0, the door only takes
+    // the file descriptors that are free.
     size_t connections_max = 0;
     // Called for a connection beyond connections_max. Counts it, and returns the bytes to send.
     std::function<std::string_view()> refuse{};
@@ -63,9 +64,9 @@ public:
     virtual void list(Roll& /*roll*/) {}
     // Returns how much of each of its limits the door uses on this shard.
     virtual limits::Uses uses() const { return {}; }
-    // Called when another door has taken a file descriptor. A door that borrows descriptors closes
-    // a connection if it has more than DoorOptions::descriptors allows.
-    virtual void shed() {}
+    // Frees a file descriptor for another door, by closing a connection that has not logged in, or
+    // an idle one of HTTP. Returns false if there is none.
+    virtual bool give_way() { return false; }
     // Called when the options of the gateway have changed.
     virtual void tune() {}
     // Stops accepting requests, and sends the pending replies that are ready within a short time.

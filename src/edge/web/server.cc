@@ -157,9 +157,7 @@ public:
     size_t connections() const override { return connections_.size(); }
     void list(edge::Roll& roll) override { roll.take(connections_.from(roll.from)); }
     limits::Uses uses() const override { return {{"s3-connections-max", connections()}}; }
-    void shed() override {
-        if (Connection* last = connections_.surplus()) last->end();
-    }
+    bool give_way() override { return connections_.give_way(); }
     void tune() override {
         for (Connection& connection : connections_.all())
             connection.review_user();

@@ -61,10 +61,7 @@ public:
                 {"zookeeper-buffers-bytes-max", parts_.buffers_bytes},
                 {"zookeeper-watch-bytes-max", parts_.watches.bytes}};
     }
-    void shed() override {
-        if (Connection* last = connections_.surplus())
-            last->fail("this node has too many connections");
-    }
+    bool give_way() override { return connections_.give_way(); }
     void tune() override {
         for (Connection& connection : connections_.all())
             connection.review_user();

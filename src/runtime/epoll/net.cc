@@ -152,6 +152,10 @@ private:
     }
 
     bool full() const {
+        // Refused clients that do not close must leave the last connections to probes and nodes.
+        const size_t most = net_.shard().common().options.max_connections;
+        if (how_.of_clients && how_.kind != ClientKind::Probes && net_.open() > most - most / 16)
+            return true;
         if (how_.connections_now_max && *count_ >= how_.connections_now_max()) return true;
         return how_.connections_max > 0 && *count_ >= how_.connections_max;
     }
