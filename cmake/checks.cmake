@@ -59,7 +59,7 @@ foreach(scenario basic clocks crash disk partition reads shards3 votes wire hunt
         snapshots rollbacks slow_links figure8 aba stranded oneway bridge
         unsynced nodes scrub disaster disaster_partitions
         wrong_clocks rot_votes witness removed_leader snapshot_compaction joint
-        loss cut crash_loop oneway_long bridge_long expiry expiry_clocks
+        loss cut narrow crash_loop oneway_long bridge_long expiry expiry_clocks
         failover idle jitter overload sharding sharding_all_keys transactions
         transactions_swarm scripts_across lost_decision names locks disaster_locks etcd broker
         broker_returns broker_groups devices zookeeper

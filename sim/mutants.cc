@@ -26,6 +26,7 @@ constexpr Planted kPlanted[] = {
     {"raft_truncate_matching", "hunt"},
     {"raft_read_without_round", "reads"},
     {"raft_append_aba", "aba"},
+    {"raft_heartbeats_count_as_progress", "narrow"},
     {"journal_damage_as_tail", "rot_votes"},
     {"journal_ack_before_sync", "hunt"},
     {"journal_recycled_record_accepted", "hunt"},

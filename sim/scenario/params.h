@@ -259,6 +259,7 @@ inline constexpr std::array kVerbs = {
     Verb{.name = "jump", .length = false, .by = true},
     Verb{.name = "strobe", .by = true},
     Verb{.name = "isolate"},
+    Verb{.name = "narrow"},
     Verb{.name = "split", .other = true},
     Verb{.name = "oneway", .other = true},
     Verb{.name = "cut"},

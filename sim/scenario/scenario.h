@@ -316,6 +316,7 @@ struct Swarm {
 //   limits WHO for=            out of file descriptors
 //   jump WHO by=               the wall clock; with for= it goes to and fro
 //   isolate WHO for=           from everybody else
+//   narrow WHO for=            its links lose the segments above 1,400 bytes
 //   split WHO OTHER for=       no bytes between any of the two
 //   oneway WHO OTHER for=      none from WHO to OTHER
 //   cut LINKS for=             n1>n2,n2>n1: of these links

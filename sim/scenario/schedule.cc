@@ -458,7 +458,9 @@ Step step_of(const FaultEvent& event) {
     step.verb = to_string(event.kind);
     step.who = event.who.empty() ? names(event.victims) : event.who;
     step.other = event.other;
-    if (event.kind == FaultKind::Partition) {
+    if (event.what == "narrow") {
+        step.verb = event.what;
+    } else if (event.kind == FaultKind::Partition) {
         const bool shaped = find_verb(event.what) && !event.who.empty();
         step.verb = shaped ? event.what : event.who.empty() ? "cut" : "isolate";
         if (event.who.empty()) step.who = names(event.cuts);

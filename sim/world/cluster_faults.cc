@@ -17,6 +17,7 @@ constexpr Duration kSlowest = seconds(10);  // operation of a slow disk
 constexpr uint64_t kStartPointsMax = 300;   // of a start's crash points
 constexpr double kDamagedBlocks = 0.02;     // of reads
 constexpr uint64_t kInstallPointsMax = 60;  // of an install's crash points
+constexpr size_t kNarrowBytes = 1400;
 
 uint32_t ppm(double chance) { return static_cast<uint32_t>(chance * 1e6); }
 
@@ -142,6 +143,16 @@ void Cluster::begin(FaultEvent event) {
             ++partitions_;
             world_.faults().hit("partition." + event.what);
             timeline_.cuts.push_back({now(), now() + event.length, event.cuts});
+            if (event.what == "narrow") {
+                for (const auto& [from, to] : event.cuts)
+                    world_.narrow(machines_[from]->index, machines_[to]->index, kNarrowBytes);
+                return at_end(text, [this, links = event.cuts] {
+                    for (const sim::Link& link : links)
+                        if (cuts_[link] == 0)
+                            world_.heal(machines_[link.from]->index, machines_[link.to]->index,
+                                        true);
+                });
+            }
             cut(event.cuts, true);
             return at_end(text, [this, cuts = event.cuts] { cut(cuts, false); });
         case FaultKind::Crash:

@@ -125,7 +125,7 @@ std::string site_of_step(const Step& step) {
         {"jump", "clock.wall_stepped"},   {"strobe", "clock.strobed"},
         {"isolate", "partition.isolate"}, {"split", "partition.split"},
         {"oneway", "partition.oneway"},   {"cut", "partition.cut"},
-        {"members", "members.done"},
+        {"members", "members.done"},      {"narrow", "partition.narrow"},
     };
     for (const auto& [verb, site] : kSites)
         if (step.verb == verb) return std::string(site);

@@ -28,6 +28,7 @@ ProposeOutcome Core::Impl::propose(EntryKind kind, Bytes payload) {
 
 void Core::Impl::append_as_leader(EntryKind kind, Bytes payload) {
     leading()->uncommitted_bytes += payload.size();
+    if (commit == log.last()) leading()->commit_moved = clock;
     log.append(wire::make_entry(config.group, term, log.last().next(), kind, std::move(payload)));
     durability.appended(log.last());
     sends_due = true;
@@ -154,6 +155,7 @@ void Core::Impl::commit_to(LogIndex index) {
     if (index <= commit) return;
     CHECK(index <= log.last(), "commit <= last (I1)");
     if (Leader* l = leading()) {
+        l->commit_moved = clock;
         for (LogIndex i = commit.next(); i <= index; i = i.next())
             l->uncommitted_bytes -= log.at(i).payload.size();
     }

@@ -116,6 +116,7 @@ void Core::Impl::tick() {
     if (Leader* l = leading()) {
         check_quorum_contact();
         if (leading()) check_fitness();
+        if (leading()) check_delivery();
         if (leading()) continue_transfer();
         if (leading()) continue_change();
         if (leading() && may_go_quiet()) go_quiet();
@@ -396,8 +397,10 @@ Status Core::Impl::status() const {
              .lease = lease_holds(),
              .snapshots_installed = snapshots_installed,
              .last_term = log.last_term()};
+    if (blocked_lead_ended) s.since_blocked_lead = clock - *blocked_lead_ended;
     if (const Leader* l = leading()) {
         s.uncommitted_bytes = l->uncommitted_bytes;
+        if (commit < log.last() && !quorum_stalls()) s.commit_wait = clock - l->commit_moved;
         if (l->transfer) s.transferring_to = node_of(l->transfer->to);
         for (const Progress& p : l->peers)
             s.peers.push_back({.member = p.member(),
@@ -406,7 +409,8 @@ Status Core::Impl::status() const {
                                .recently_heard = heard_lately(p.member().replica),
                                .needs_snapshot = p.needs_snapshot(),
                                .inflight_messages = p.inflight_messages(),
-                               .inflight_bytes = p.inflight_bytes()});
+                               .inflight_bytes = p.inflight_bytes(),
+                               .is_blocked = is_blocked(p)});
     }
     return s;
 }

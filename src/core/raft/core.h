@@ -52,6 +52,9 @@ struct Config {
     // A leader hands over if its own writes hang for this many election timeouts, or if they
     // repeatedly take half of that time.
     int disk_patience = 1;
+    // After a connection to a peer has broken, its entries may take this long to arrive, and longer
+    // if they are large (rule 49). With 0, they may take any time.
+    Duration delivery_patience{0};
     size_t append_bytes_max = 256 * 1024;  // payload of one AppendRequest (one entry may exceed it)
     size_t inflight_messages_max = 128;    // unanswered AppendRequests per peer
     size_t inflight_bytes_max = 16 * 1024 * 1024;         // their payload
@@ -93,7 +96,8 @@ struct Applied {
     LogIndex through;
 };
 // The connection to this peer closed: voids "heard a leader" if it leads, and starts a pre-vote
-// within 50 ms (randomised); never shortens any other promise.
+// within 50 ms (randomised); never shortens any other promise. A leader takes the entries on their
+// way to this peer for lost.
 struct PeerDisconnected {
     NodeId peer;
 };
@@ -272,6 +276,7 @@ struct Status {
         bool recently_heard;                       // within an election timeout, or at rest
         bool needs_snapshot;                       // its log ends below ours
         size_t inflight_messages, inflight_bytes;  // sent and not answered
+        bool is_blocked = false;                   // heartbeats reach it, and entries do not
     };
     std::vector<Peer> peers;  // leaders only
     LogIndex durable;         // the log is on this replica's disk up to here
@@ -286,6 +291,10 @@ struct Status {
     NodeId transferring_to;  // 0: nobody
     uint64_t snapshots_installed = 0;
     Term last_term{};  // of the entry at `last`
+    // For so long this leader has had entries to commit, and has committed none.
+    Duration commit_wait{};
+    // So long ago this replica gave up its lead, because its entries reached no quorum.
+    std::optional<Duration> since_blocked_lead{};
 };
 
 class Core {

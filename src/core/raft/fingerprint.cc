@@ -16,7 +16,8 @@
 //     to keep no order and to double messages.
 //   - The configuration (but for the membership): it never changes.
 //   - Counters that are only looked at.
-//   - What only leases and quiet groups use: both have to be off. Nothing may be unloaded.
+//   - What only leases, quiet groups and Config::delivery_patience use: all have to be off. Nothing
+//     may be unloaded.
 #include <algorithm>
 
 #include "core/raft/impl.h"

@@ -36,6 +36,7 @@ struct Leader {
     Instant since;
     std::vector<Progress> peers;  // all other members, learners too, ascending by replica
     size_t uncommitted_bytes = 0;
+    Instant commit_moved;  // or an entry was appended when all before it were committed
 
     bool heartbeat_due = false;
     Instant next_heartbeat;
@@ -115,6 +116,8 @@ struct Core::Impl {
     void ask_whether_still_a_member();
     void check_quorum_contact();
     void check_fitness();
+    void check_delivery();
+    bool is_blocked(const Progress& peer) const;
     bool stalls_for(Duration patience) const;
     bool quorum_stalls() const;
     bool disk_hangs() const;
@@ -274,6 +277,9 @@ struct Core::Impl {
     static constexpr unsigned kSlowWrites = 2;
     unsigned slow_writes = 0;
     std::optional<Instant> stalled_since;
+    // When this replica last gave up its lead by rule 49, and whether it has no successor yet.
+    std::optional<Instant> blocked_lead_ended;
+    bool yields = false;
     unsigned passed_over = 0;  // elections that this replica left to others since it heard a leader
 
     LogIndex commit;

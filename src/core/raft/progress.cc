@@ -8,7 +8,7 @@ void Progress::accepted(LogIndex match, const Log& log, Instant now) {
     last_answer_ = now;
     query_due_ = false;
     if (match < match_) return;  // reordered: says nothing new
-    match_ = match;
+    if (std::exchange(match_, match) < match) breaks_.reset();
     // A late answer may name less than our log still has; it does not show that the peer has more.
     if (state_ != State::Replicate && match < log.start()) return;
     while (!inflight_.empty() && inflight_.front().last <= match) {

@@ -46,6 +46,16 @@ public:
     // What it said last of its applied state: it takes no writes.
     void said_stalled(bool stalled) { stalled_ = stalled; }
     bool stalled() const { return stalled_; }
+    // The times at which connections to the peer broke, since it last acknowledged a new entry.
+    struct Breaks {
+        Instant first, last;
+    };
+    const std::optional<Breaks>& breaks() const { return breaks_; }
+    void disconnected(Instant now) { breaks_ = {breaks_ ? breaks_->first : now, now}; }
+    // The peer has another reason to acknowledge nothing, so its time begins again.
+    void excuse(Instant now) {
+        if (breaks_) breaks_ = {now, now};
+    }
     // The log now starts at `start`.
     void compacted(LogIndex start);
     // Snapshot: it has to be asked for; and it was.
@@ -89,6 +99,7 @@ private:
     Instant last_heard_;
     Instant last_answer_;  // of an AppendRequest; or when one left with none unanswered
     uint64_t acked_round_ = 0;
+    std::optional<Breaks> breaks_;
 };
 
 }  // namespace asterias::raft

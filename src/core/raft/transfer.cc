@@ -45,6 +45,8 @@ ChangeOutcome Core::Impl::transfer(NodeId to) {
         if (!heard_lately(found->replica))
             return Refused{node + " was not heard lately: see that it runs, or name another"};
         target = peer(found->replica);
+        if (is_blocked(*target))
+            return Refused{node + " receives no entries: repair its network, or name another"};
     }
     if (!target) return Refused{"no other voter that could lead was heard lately"};
     const ReplicaId heir = target->member().replica;

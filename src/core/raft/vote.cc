@@ -10,6 +10,8 @@ namespace {
 // A closed connection is good evidence of a dead leader; a little randomness keeps all its
 // followers from asking at once.
 constexpr Duration kAfterDisconnect = milliseconds(50);
+// Entries that are sent again may take a second more for each of these bytes.
+constexpr size_t kSlowestBytesPerSecond = size_t{64} * 1024;
 
 bool contains(const std::vector<ReplicaId>& replicas, ReplicaId replica) {
     return std::find(replicas.begin(), replicas.end(), replica) != replicas.end();
@@ -126,7 +128,8 @@ void Core::Impl::become_leader() {
     Leader l;
     l.noop = log.last().next();
     passed_over = slow_writes = 0;
-    l.since = last_use = clock;
+    yields = false;
+    l.since = l.commit_moved = last_use = clock;
     l.next_heartbeat = clock + config.heartbeat_interval;
     for (const Member& m : all_members(membership()))
         if (m.replica != config.self) l.peers.emplace_back(m, l.noop, clock);
@@ -153,7 +156,7 @@ void Core::Impl::heard_from_leader(ReplicaId from) {
     if (role_name() != Role::Follower) become_follower(term, from);
     leader = from;
     heard_leader = promised = clock;
-    quiet = told_to_rest = false;
+    quiet = told_to_rest = yields = false;
     next_question = clock + 2 * config.heartbeat_interval;
     passed_over = 0;
     election_deadline = clock + election_timeout;
@@ -161,6 +164,9 @@ void Core::Impl::heard_from_leader(ReplicaId from) {
 
 void Core::Impl::peer_disconnected(NodeId peer) {
     if (depends_on(peer)) wake();
+    if (Leader* l = leading())
+        for (Progress& p : l->peers)
+            if (p.member().node == peer && p.match() < log.last()) p.disconnected(clock);
     if (role_name() != Role::Follower || !leader || node_of(leader) != peer) return;
     heard_leader.reset();
     const auto bound = static_cast<uint64_t>(kAfterDisconnect.count());
@@ -220,13 +226,48 @@ void Core::Impl::check_fitness() {
     become_follower(term, ReplicaId(0));
 }
 
+// Time alone cannot tell a path that drops entries from a slow link or a slow disk. But a
+// connection on which no bytes arrive ends, and one that is only slow stays.
+bool Core::Impl::is_blocked(const Progress& p) const {
+    const auto& breaks = p.breaks();
+    if (!breaks || config.delivery_patience == Duration{}) return false;
+    if (breaks->last - breaks->first >= config.delivery_patience) return true;
+    // What is committed may be unloaded, and counts as one full request.
+    const size_t bytes = p.match() < commit
+                             ? config.append_bytes_max
+                             : std::min(leading()->uncommitted_bytes, config.append_bytes_max);
+    const LogIndex lacked = std::max(p.match(), commit).next();
+    const size_t single = lacked <= log.last() ? log.at(lacked).payload.size() : 0;
+    return clock - breaks->first >=
+           config.delivery_patience + seconds(std::max(bytes, single) / kSlowestBytesPerSecond);
+}
+
+// A quorum that answers heartbeats and receives no entries would follow this leader for ever, and
+// can elect another one without it (rule 49).
+void Core::Impl::check_delivery() {
+    for (Progress& p : leading()->peers)
+        if (p.breaks() && (!heard_lately(p.member().replica) || p.stalled() || p.needs_snapshot()))
+            p.excuse(clock);
+    if (commit == log.last() || MUTANT(raft_heartbeats_count_as_progress)) return;
+    const uint64_t blocked = reached([this](ReplicaId replica) -> uint64_t {
+        const Progress* p = peer(replica);
+        return p && is_blocked(*p);
+    });
+    if (blocked == 0) return;
+    hand_over();
+    become_follower(term, ReplicaId(0));
+    blocked_lead_ended = clock;
+    yields = true;
+}
+
 // With a hanging disk its own vote could not become durable: asking would only raise terms. With a
 // stalled state it could lead and not serve, but its log may be the only complete one: so it asks,
-// if nobody else has won meanwhile, and as leader brings the others up to date. So does a witness.
+// if nobody else has won meanwhile, and as leader brings the others up to date. So does a witness,
+// and a leader whose entries did not arrive: its log is the longest, so it would win again.
 bool Core::Impl::lets_others_go_first() {
     constexpr unsigned kPatience = 4;
     if (alone()) return false;
-    return disk_hangs() || ((stalled_since || is_witness()) && ++passed_over < kPatience);
+    return disk_hangs() || ((stalled_since || is_witness() || yields) && ++passed_over < kPatience);
 }
 
 // Voters -------------------------------------------------------------------------------------

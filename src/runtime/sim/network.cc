@@ -212,7 +212,8 @@ void Network::on_packet(Stream& stream, uint64_t side_and_flight) {
     if (sender.in_flight.empty() || sender.stalled) return;
     Packet& front = sender.in_flight.front();
     if (front.at > kernel_.now()) return schedule_packet(stream, side);
-    if (link(sender.node, stream.ends[1 - side].node).cut) {
+    if (const Link& way = link(sender.node, stream.ends[1 - side].node);
+        way.cut || front.data.size() > way.segment_bytes_max) {
         if (front.kind != Packet::Kind::Reset) return stall(stream, side);
         kernel_.faults.hit(Fault::ResetLost);  // a reset is not retransmitted
         sender.drop_output();

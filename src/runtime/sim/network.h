@@ -5,7 +5,8 @@
 // a lost segment is late, and holds up what follows it. It may lose its tail by breaking, and it
 // may change bytes silently (corrupt_ppm). A cut link carries nothing; streams over it stall until
 // it heals, or until their sender gives up after 5 to 20 s. Connection attempts repeat their SYN
-// after 1, 2, 4 ... s. Nothing here orders one connection against another.
+// after 1, 2, 4 ... s. A narrowed link is as a cut one to the segments above its size, as a path
+// with a wrong MTU is. Nothing here orders one connection against another.
 #pragma once
 
 #include <coroutine>
@@ -173,6 +174,7 @@ public:
     void set_default_link(const LinkProfile& profile) { default_profile_ = profile; }
     void set_link(NodeIndex from, NodeIndex to, const LinkProfile& profile);
     void cut(NodeIndex from, NodeIndex to);
+    void narrow(NodeIndex from, NodeIndex to, size_t segment_bytes_max);
     void heal(NodeIndex from, NodeIndex to);
     void heal_all();
     void clog(NodeIndex from, NodeIndex to, Duration duration);
@@ -201,6 +203,7 @@ public:
 private:
     struct Link {
         bool cut = false;
+        size_t segment_bytes_max = SIZE_MAX;
         bool has_profile = false;
         LinkProfile profile;
         Instant clogged_until{}, free_at{};

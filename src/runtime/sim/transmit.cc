@@ -52,10 +52,14 @@ void Network::cut(NodeIndex from, NodeIndex to) {
     link(from, to).cut = true;
 }
 
+void Network::narrow(NodeIndex from, NodeIndex to, size_t segment_bytes_max) {
+    link(from, to).segment_bytes_max = segment_bytes_max;
+}
+
 void Network::heal(NodeIndex from, NodeIndex to) {
     Link& l = link(from, to);
     l.clogged_until = {};
-    if (!l.cut) return;
+    if (std::exchange(l.segment_bytes_max, SIZE_MAX) == SIZE_MAX && !l.cut) return;
     l.cut = false;
     kernel_.faults.hit(Fault::LinkHealed);
     for (auto& [id, stream] : streams_)

@@ -226,6 +226,10 @@ void World::cut(NodeIndex from, NodeIndex to, bool one_way) {
     network_->cut(from, to);
     if (!one_way) network_->cut(to, from);
 }
+void World::narrow(NodeIndex from, NodeIndex to, size_t segment_bytes_max) {
+    trace("narrow", slot_of(from) << 32 | slot_of(to));
+    network_->narrow(from, to, segment_bytes_max);
+}
 void World::partition(const std::vector<NodeIndex>& side) {
     const auto inside = [&](NodeIndex n) {
         return std::find(side.begin(), side.end(), n) != side.end();

@@ -89,6 +89,8 @@ public:
     void set_link(NodeIndex from, NodeIndex to, const LinkProfile& profile);
     // Nothing passes from `from` to `to` (and back, unless one_way) until healed.
     void cut(NodeIndex from, NodeIndex to, bool one_way = false);
+    // Larger segments from `from` to `to` are lost until the link is healed. Datagrams pass.
+    void narrow(NodeIndex from, NodeIndex to, size_t segment_bytes_max);
     // Cuts every link between `side` and the other nodes.
     void partition(const std::vector<NodeIndex>& side);
     void heal(NodeIndex from, NodeIndex to, bool one_way = false);

@@ -16,12 +16,16 @@ namespace {
 constexpr double kHitRateLow = 0.8;
 constexpr int kBusyPercent = 90;
 constexpr Duration kDoubtedFrom = seconds(3);
+constexpr Duration kCommitsStalledFrom = seconds(3), kBlockedLeadReported = seconds(60);
 constexpr Duration kLongTurn = milliseconds(500);
 constexpr microseconds kCertificateSoon = std::chrono::days(14);
 constexpr uint16_t kDatabasesMost = 4096;  // the highest value of the setting
 constexpr std::string_view kStartThem =
     "Start the missing nodes. Their logs show why they stopped.";
 constexpr std::string_view kAskAgain = "Run asterias why again in a second.";
+constexpr const char* kCheckPath =
+    "Check the network for a path that loses large packets, as a tunnel with a wrong MTU does "
+    "(ping -M do -s 1472 HOST), and for a firewall that refuses new connections to the peer port.";
 constexpr const char* kReadOut =
     "Stop this node, back up its directory, and start it with --salvage (docs/operate/recover.md, "
     "The only replica is damaged). It then serves the keys that can be read, and stops at the "
@@ -96,6 +100,7 @@ public:
             no_leader(g);
         else if (g.raft.role == raft::Role::Leader)
             led_here(g);
+        if (!g.stopped) look_at_commits(g);
         if (g.group == kSystemGroup && g.raft.role == raft::Role::Leader) on_their_way();
     }
     void look_at(const ShardStatus& shard) {
@@ -188,6 +193,37 @@ private:
                 "databases is " +
                 std::to_string(scene_.databases),
             "Restart this node with --databases " + std::to_string(needed) + " or more.");
+    }
+    // The finding is critical only while nothing is committed.
+    void look_at_commits(const replica::Status& g) {
+        std::vector<NodeId> blocked, behind;
+        for (const auto& peer : g.raft.peers) {
+            if (peer.is_blocked) blocked.push_back(peer.member.node);
+            if (peer.match <= g.raft.commit && g.raft.membership.votes(peer.member.replica))
+                behind.push_back(peer.member.node);
+        }
+        if (g.raft.commit_wait >= kCommitsStalledFrom && !g.missing)
+            return say(g.group, FindingCode::CommitsStalled,
+                       "no write has been committed for " +
+                           std::to_string(g.raft.commit_wait / seconds(1)) +
+                           " s, although this leader reaches a majority. It waits for " +
+                           (behind.empty() ? "its own disk" : list(behind)),
+                       std::string("Check the disks of these nodes, unless they receive a "
+                                   "snapshot. ") +
+                           kCheckPath);
+        if (!blocked.empty())
+            say(g.group, FindingCode::CommitsStalled,
+                "heartbeats of this leader reach " + list(blocked) +
+                    ", but its entries do not, so fewer replicas have the latest writes",
+                kCheckPath);
+        else if (g.raft.since_blocked_lead.value_or(Duration::max()) < kBlockedLeadReported)
+            say(g.group, FindingCode::CommitsStalled,
+                "this node gave up its leadership in the last minute, because its heartbeats "
+                "reached the other replicas, but its entries did not",
+                kCheckPath);
+        else
+            return;
+        found_.back().severity = Severity::Warning;
     }
     static std::string millis(Duration d) { return std::to_string(d / milliseconds(1)) + " ms"; }
     void say(GroupId group, FindingCode code, std::string what, std::string next) {

@@ -121,6 +121,7 @@ raft::Config ReplicaSet::config_of(GroupId group, ReplicaId self) const {
     config.election_timeout_min = context_.options.election_timeout_min;
     config.election_timeout_max = context_.options.election_timeout_max;
     config.heartbeat_interval = context_.options.heartbeat_interval;
+    config.delivery_patience = 3 * config.election_timeout_min;
     config.quiesce_after = context_.options.quiet_after;
     if (in_bulk_.contains(group)) {
         config.inflight_bytes_max = kBulkInflightBytesMax;
