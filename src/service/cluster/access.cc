@@ -142,6 +142,8 @@ port::Task<bool> ClusterAccess::leads_system() {
     co_return !closing_ && system && system->raft.role == raft::Role::Leader;
 }
 
+bool ClusterAccess::hears(NodeId node) const { return !first().replicas().suspects(node); }
+
 Duration ClusterAccess::round_trip(NodeId node) const {
     if (round_trips_.empty()) return {};
     const catalogue::Member* member = catalogue()->find(node);

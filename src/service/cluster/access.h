@@ -118,9 +118,12 @@ public:
     // Calls all reachable nodes in parallel, and returns the successful replies.
     port::Task<std::map<NodeId, Bytes>> call_reachable(std::string_view name, Bytes payload,
                                                        Duration within);
-    // Records that a node is not responding, and returns for how long. Only a reply to call()
-    // resets that time, because an idle connection can stay open after its machine has died.
+    // Records that a node is not responding, and returns for how long. A reply to call() resets
+    // that time, and so does note_alive().
     Duration miss(NodeId node) { return now() - missed_.try_emplace(node, now()).first->second; }
+    void note_alive(NodeId node) { missed_.erase(node); }
+    // True while the failure detector receives the beats of that node.
+    bool hears(NodeId node) const;
     // Runs a command at the leader of a group. Returns nothing if this node is stopping.
     port::Task<std::optional<execute::Outcome>> ask(GroupId group, kv::Command command,
                                                     Duration within = kAsk,

@@ -2,6 +2,7 @@
 #include "service/cluster/health/clocks.h"
 
 #include "facet/file/versions.h"
+#include "service/cluster/services.h"
 #include "service/node/node_test_cluster.h"
 
 namespace asterias::node::clocks_test {
@@ -89,6 +90,28 @@ TEST(Clocks, ARetentionOutlastsAJumpOfTheLeadersClock) {
     EXPECT_EQ(ask(deletion).value().items[0].refusal, file::Refusal::Locked);
     c.world.run_for(seconds(25));
     EXPECT_TRUE(ask(deletion).value().items[0].was_found);
+}
+
+// Between regions, the clocks are compared without a one-off call.
+TEST(Clocks, TheTimeOfAbsenceOfANodeInAnotherRegionStartsAgain) {
+    Cluster c(3);
+    for (const size_t i : {0, 1, 2}) {
+        c.region = "r" + std::to_string(i);
+        c.boot(i);
+    }
+    ASSERT_TRUE(c.started());
+    c.world.run_for(seconds(30));
+    const NodeId absent = c.id(2);
+    for (int round = 0; round < 2; ++round) {
+        c.crash(2, sim::CrashKind::Kill, sim::Farewell::Reset);
+        c.world.run_for(seconds(4));
+        const Duration away = c.processes[0]->node->cluster().access().miss(absent);
+        EXPECT_GT(away, seconds(1));
+        EXPECT_LE(away, seconds(4));
+        c.boot(2);
+        ASSERT_TRUE(c.comes_up(2, seconds(30)));
+        c.world.run_for(seconds(30));
+    }
 }
 
 }  // namespace

@@ -123,7 +123,7 @@ public:
     BalanceOptions balance{.mode = "off"};
     RepairOptions repair{.mode = "off", .scrub_interval = {}};
     std::string damage;
-    std::string zone;
+    std::string zone, region;
     uint64_t segment_bytes = 4 * 1024 * 1024;
     Duration read_delay{};                // of their engines; 0: the usual
     const bool* refuse_engine = nullptr;  // true: every engine fails to open
@@ -144,6 +144,7 @@ public:
             options.repair = repair;
             options.damage = damage;
             options.zone = zone;
+            options.region = region;
             options.knows = knows;
             options.replace = replace;
             options.journal_segment_bytes = segment_bytes;

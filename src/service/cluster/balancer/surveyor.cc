@@ -74,8 +74,13 @@ port::Task<> Surveyor::run() {
         const Instant now = access_.now();
         count_commands(shards, now - std::exchange(before, now));
         // Every node tracks how long peers are down, so that the times survive a leader change.
-        for (const auto& [node, contact] : shards[0].contacts)
-            if (!contact.connected) access_.miss(node);
+        // A connection alone proves nothing, because it can stay open after its machine has died.
+        for (const auto& [node, contact] : shards[0].contacts) {
+            if (!contact.connected)
+                access_.miss(node);
+            else if (access_.hears(node))
+                access_.note_alive(node);
+        }
         co_await weigh(std::move(shards));
     }
 }
