@@ -100,8 +100,9 @@ class Network:
     def inside(self, at, *command):
         return tell(*self.prefix(at), *command)
 
-    def lose(self, sender, receiver, share):
-        """Drops this share, from 0 to 1, of the packets from `sender` to `receiver`."""
+    def lose(self, sender, receiver, share, above_bytes=0, to_port=0):
+        """Drops this share, from 0 to 1, of the packets from `sender` to `receiver`. The options
+        spare the small packets, and those to other ports."""
         where = ["dev", "eth0", "parent", "ffff:", "prio", str(sender + 1)]
         with self.one_at_a_time:
             if self.lost.get((sender, receiver), 0) == share:
@@ -109,7 +110,8 @@ class Network:
             if self.lost.pop((sender, receiver), 0):
                 self.inside(receiver, "tc", "filter", "del", *where)
             if share:
-                kind = ["protocol", "ip", "bpf", "da", "bytecode", drop_program(sender, share)]
+                program = drop_program(sender, share, above_bytes, to_port)
+                kind = ["protocol", "ip", "bpf", "da", "bytecode", program]
                 self.inside(receiver, "tc", "filter", "add", *where, *kind)
                 self.lost[(sender, receiver)] = share
 
@@ -147,15 +149,19 @@ class Network:
                 self.inside(at, "tc", "qdisc", "del", "dev", "eth0", "root")
 
 
-def drop_program(sender, share):
+def drop_program(sender, share, above_bytes, to_port):
     """Classic BPF: IPv4 from `sender` is dropped with this probability."""
     a, b, c, d = map(int, Network.host(sender).split("."))
     address = a << 24 | b << 16 | c << 8 | d
     code = [
         (40, 0, 0, 12),  # half a word at 12: the type of the frame
-        (21, 0, 5, 0x0800),
+        (21, 0, 9, 0x0800),
         (32, 0, 0, 26),  # the word at 26: the source
-        (21, 0, 3, address),
+        (21, 0, 7, address),
+        (128, 0, 0, 0),  # the length
+        (37, 0, 5, above_bytes),
+        (40, 0, 0, 36),  # half a word at 36: the port of the receiver
+        (21, 0, 3 if to_port else 0, to_port),
         (32, 0, 0, 0xFFFFF000 + 56),  # a random word
         (37, 1, 0, int(share * (1 << 32)) - 1),
         (6, 0, 0, 2),  # drop

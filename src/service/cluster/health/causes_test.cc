@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "service/cluster/health/cut_off.h"
 #include "service/cluster/health/diagnosis.h"
 
 namespace asterias::node::causes_test {
@@ -66,6 +67,28 @@ TEST(Causes, ManyKeyspacesAreCountedAndFindingsOfEarlierVersionsStay) {
     EXPECT_TRUE(found[0].what.ends_with("k8, k9 and 12 more: weak")) << found[0].what;
     EXPECT_EQ(found[0].affects.value().size(), 20u);
     EXPECT_EQ(found[1].what, "as it was");
+}
+
+TEST(Causes, AnOutageThatALeaderContradictsIsTheViewOfOneNode) {
+    const std::vector both{NodeId(2), NodeId(3)};
+    std::vector found{effect(1, 2, both, Severity::Critical),
+                      effect(1, 3, both, Severity::Critical),
+                      effect(1, 4, both, Severity::Critical)};
+    correct_views(found, {.asked = NodeId(2), .led = {GroupId(2), GroupId(3)}});
+    ASSERT_EQ(found.size(), 2u);
+    EXPECT_EQ(found[0].keyspace, "k4");
+    EXPECT_TRUE(found[1].is(FindingCode::NodeCutOff));
+    EXPECT_EQ(found[1].severity, Severity::Warning);
+    EXPECT_TRUE(found[1].what.contains("to node 2, node 3. It finds no leader for k2, k3"));
+}
+
+TEST(Causes, ANodeThatReceivesBeatsDoesNotTakeTheirSendersForLost) {
+    std::vector found{down(2), down(3), effect(1, 2, {NodeId(2), NodeId(3)}, Severity::Critical)};
+    correct_views(found, {.asked = NodeId(1), .beating = {NodeId(2)}});
+    ASSERT_EQ(found.size(), 2u);
+    EXPECT_EQ(found[0].node, NodeId(3));
+    EXPECT_EQ(found[1].severity, Severity::Critical);
+    EXPECT_FALSE(found[1].next.contains("recover"));
 }
 
 Finding about(FindingCode code, uint64_t node, const std::string& keyspace, std::string next = "") {

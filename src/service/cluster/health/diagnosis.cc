@@ -10,6 +10,7 @@
 #include "core/catalogue/units.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/health/assessor.h"
+#include "service/cluster/health/cut_off.h"
 #include "service/cluster/health/limits.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/home_shard.h"
@@ -401,6 +402,10 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
         finding.node = access_.self();
         if (keyspace.empty()) add({finding});
     }
+    const SignsOfLife signs = co_await find_signs_of_life(access_, out.findings);
+    std::erase_if(silent, [&signs](const Finding& f) { return signs.beating.contains(f.node); });
+    for (auto* findings : {&reported, &out.findings})
+        correct_views(*findings, signs);
     merge_unit_limits(reported, *access_.catalogue());
     merge_unit_limits(out.findings, *access_.catalogue());
     for (Finding& finding : out.findings)

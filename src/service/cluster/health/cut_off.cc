@@ -1,0 +1,104 @@
+#include "service/cluster/health/cut_off.h"
+
+#include <algorithm>
+
+#include "base/text.h"
+#include "service/cluster/balancer/surveyor.h"
+#include "service/cluster/calls.h"
+#include "service/node/shard/status.h"
+
+namespace asterias::node {
+namespace {
+
+using admin::Finding;
+using admin::FindingCode;
+
+constexpr Duration kLeadersAnswerTime = seconds(1);
+// The detector needs less than this to miss a node that has ended.
+constexpr microseconds kBeatsOutliveConnection = seconds(2);
+constexpr size_t kCutKeyspacesNamed = 8;
+
+bool claims_outage(const Finding& finding) {
+    return finding.is(FindingCode::MajorityLost) || finding.is(FindingCode::NoLeader) ||
+           finding.is(FindingCode::AllReplicasDown);
+}
+
+// What one node has reported in error, or without knowing.
+struct CutView {
+    std::set<NodeId> missed;
+    std::set<std::string> served, unknown;  // keyspaces
+};
+
+Finding finding_of_cut(NodeId node, const CutView& view) {
+    const auto name = [](NodeId one) { return "node " + to_string(one); };
+    const auto list = [](const std::set<std::string>& names) {
+        return join_first(std::vector(names.begin(), names.end()), kCutKeyspacesNamed);
+    };
+    Finding finding(FindingCode::NodeCutOff, node, {}, "",
+                    "the node cannot connect to " + join_text(view.missed, ", ", name),
+                    "Repair the network or the firewall, so that each node can connect to the peer "
+                    "port of every other one. Until then, send clients to the other nodes.");
+    if (!view.served.empty())
+        finding.what += ". It finds no leader for " + list(view.served) +
+                        ", but that is only its own view, because other nodes serve them";
+    if (view.unknown.empty()) return finding;
+    finding.severity = admin::Severity::Critical;
+    finding.what += ". Its clients cannot use " + list(view.unknown) +
+                    ". It still receives heartbeats, so the other nodes may serve them";
+    finding.next += " Run asterias why on one of them, to see the state of the cluster.";
+    return finding;
+}
+
+}  // namespace
+
+void correct_views(std::vector<Finding>& findings, const SignsOfLife& signs) {
+    const auto is_beating = [&signs](NodeId node) { return signs.beating.contains(node); };
+    std::map<NodeId, CutView> views;
+    std::erase_if(findings, [&](const Finding& finding) {
+        if (finding.is(FindingCode::NodeDown)) return is_beating(finding.node);
+        if (!claims_outage(finding)) return false;
+        const bool is_served = signs.led.contains(finding.group);
+        // The other two codes do not say whose view they are, or which nodes have the replicas.
+        if (!finding.is(FindingCode::MajorityLost) || !finding.absence) {
+            if (!is_served && !signs.beating.empty())
+                views[signs.asked].unknown.insert(finding.keyspace);
+            return is_served || !signs.beating.empty();
+        }
+        const std::vector<NodeId>& missed = finding.absence->nodes;
+        if (!is_served && std::ranges::none_of(missed, is_beating)) return false;
+        CutView& view = views[finding.node];
+        view.missed.insert(missed.begin(), missed.end());
+        (is_served ? view.served : view.unknown).insert(finding.keyspace);
+        return true;
+    });
+    if (!signs.beating.empty())
+        views[signs.asked].missed.insert(signs.beating.begin(), signs.beating.end());
+    for (const auto& [node, view] : views)
+        findings.push_back(finding_of_cut(node, view));
+}
+
+port::Task<SignsOfLife> find_signs_of_life(ClusterAccess& access,
+                                           const std::vector<Finding>& findings) {
+    SignsOfLife signs{access.self()};
+    const auto shards = co_await access.status({.group = kSystemGroup});
+    for (const Finding& finding : findings) {
+        if (!finding.is(FindingCode::NodeDown)) continue;
+        const Contact contact = contact_with(shards, finding.node);
+        if (!contact.connected && access.hears(finding.node) &&
+            access.wall().micros - contact.since.micros >= kBeatsOutliveConnection.count())
+            signs.beating.insert(finding.node);
+    }
+    if (std::ranges::none_of(findings, claims_outage)) co_return signs;
+    const auto answers = co_await access.call_reachable(kReport, {}, kLeadersAnswerTime);
+    for (const auto& [node, answer] : answers) {
+        const NodeReport report = decode_report(answer).value_or(NodeReport());
+        for (const LedGroup& led : report.groups) {
+            const auto& voters = led.report.voters;
+            if (2 * std::ranges::count(voters, true, &placement::Voter::heard) > std::ssize(voters))
+                signs.led.insert(led.group);
+        }
+    }
+    co_return signs;
+}
+
+}  // namespace asterias::node
