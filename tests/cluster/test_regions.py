@@ -1,9 +1,10 @@
 """Replicas, leaders and fragments follow the goals of their keyspaces over regions."""
 import http.client
 
+import pytest
 from _backend import Site
 from _backup import done, refused, resp
-from _cli import CHECK_FAILED, REFUSED, USAGE, asterias, await_why, told
+from _cli import CHECK_FAILED, DONE, REFUSED, USAGE, asterias, await_why, finished, told
 from _cluster import fetch, kill_together, run
 from _fragments import await_census, expect_files, fragments, upload
 from _locks import surely
@@ -113,6 +114,10 @@ def test_a_goal_that_cannot_be_met_is_refused_or_explained(start_cluster):
         ("--regions eu us", REFUSED, "us is a region, and no keyspace"),
         ("Default --regions eu,us", REFUSED, "but one named default"),
         ("@queue --home eu", USAGE, "Examples are @queues"),
+        ("--home eu --second-home us", USAGE, "needs --home and --survive region"),
+        ("--home eu --second-home eu --survive region", USAGE, "another region than --home"),
+        ("@sql --home eu --second-home us --survive region", USAGE, "takes no --second-home"),
+        ("--home eu --second-home su --survive region", REFUSED, "second home su has no active"),
         ("--tags ssd", REFUSED, "allow 0 active nodes"),
         ("--survive region --dry-run", REFUSED, "too few regions"),
     ]:
@@ -136,6 +141,60 @@ def test_a_goal_that_cannot_be_met_is_refused_or_explained(start_cluster):
     }
     asterias(node, "placement", "clear")
     assert "has no goal" in asterias(node, "placement", "clear", code=USAGE)
+
+
+def test_leaders_wait_in_the_second_home(start_cluster):
+    cluster, nodes = in_regions(start_cluster, "eu", "us", "asia")
+    home, _, second = cluster.nodes
+    goal = b'[placement."*"]\nhome = "eu"\nsecond-home = "asia"\nsurvive = "region"\n'
+    asterias(second, "apply", "-", stdin=goal)
+    assert not told(second, "apply", "-", stdin=goal)["changes"]
+    assert "eu, then asia" in asterias(second, "placement", "list")
+    for name in "abcd":
+        cluster.keyspace("create", name)
+    await_goals(second)
+    home.kill()
+
+    def leading():
+        return {leader for leader, _ in places(second, nodes).values()}
+
+    poll(lambda: leading() == {"asia"}, PATIENCE, "the leaders", ignoring=(AssertionError, KeyError))
+    await_why(second, CHECK_FAILED, "misses the goal --home eu --second-home asia")
+
+
+def test_a_region_that_is_newer_than_a_goal_counts_only_when_it_is_confirmed(start_cluster):
+    cluster, _ = in_regions(start_cluster, "eu", "us", "eu")
+    node, mistyped = cluster.nodes[0], cluster.nodes[2]
+    asterias(node, "placement", "set", "--survive", "region", "--force")
+    mistyped.options = ["ue" if word == "EU" else word for word in mistyped.options]
+    cluster.restart(mistyped)
+    await_why(node, CHECK_FAILED, "whose region ue was not known", "If its name is mistyped")
+    goals = {goal["name"]: goal for goal in told(node, "placement", "list")["goals"]}
+    assert goals["*"]["met"] is False
+    stored = asterias(node, "placement", "set", "--survive", "region")
+    assert "count as separate regions: eu, ue, us" in stored
+    await_goals(node)
+
+
+@pytest.mark.soak("links")
+def test_leaders_that_keep_leaving_their_home_wait_before_they_return(start_cluster):
+    cluster, _ = in_regions(start_cluster, "eu", "us", "asia")
+    home, away = cluster.nodes[:2]
+    asterias(away, "placement", "set", "default", "--home", "eu", "--survive", "region")
+
+    def is_reported():
+        if "did not stay" in finished(away, "why").stdout.decode():
+            return True
+        if cluster.leader() is home:
+            home.kill()
+            cluster.leader()
+            cluster.revive(home)
+        return False
+
+    poll(is_reported, PATIENCE, "home-unsteady")
+    assert surely(home, "SET", "k", "v") == "OK"
+    await_goals(away)
+    await_why(away, DONE)
 
 
 def test_a_gateway_serves_clients_and_holds_nothing(cluster):

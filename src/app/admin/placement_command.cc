@@ -23,7 +23,8 @@ struct GoalChange {
     std::string name, goal;  // the options that now hold for the keyspace
     bool exists = false;
     std::string warning{};
-    JSON_FIELDS(name, goal, exists, warning)
+    std::vector<std::string> counted_regions{};
+    JSON_FIELDS(name, goal, exists, warning, counted_regions)
 };
 
 // A shell would expand `*`, so the name may be left out.
@@ -39,7 +40,8 @@ Result<Goal> goal_in(const Arguments& arguments) {
     if (arguments.op() == "clear") return Goal();
     Goal goal{.home = TRY(catalogue::region_in(arguments.text("home"))),
               .regions = TRY(catalogue::labels_in(arguments.text("regions"))),
-              .tags = TRY(catalogue::labels_in(arguments.text("tags")))};
+              .tags = TRY(catalogue::labels_in(arguments.text("tags"))),
+              .second_home = TRY(catalogue::region_in(arguments.text("second_home")))};
     const std::string failure = lower_case(arguments.text("survive"));
     for (const Survival one : {Survival::Zone, Survival::Region})
         if (failure == word_of(one)) goal.survives = one;
@@ -109,7 +111,8 @@ AdminReply check_goal(const AdminTarget& target, const Arguments& arguments) {
     const Arguments order = CO_TRY(checked_arguments(arguments, {"set", "clear"}));
     const Goal goal = CO_TRY(goal_in(order));
     const auto recorded = CO_TRY(co_await target.access.read_record());
-    const auto next = CO_TRY(with_goal(recorded.catalogue, goal_name_in(order), goal));
+    const auto next = CO_TRY(with_goal(recorded.catalogue, goal_name_in(order),
+                                       with_present_regions(recorded.catalogue, goal)));
     co_return admin::to_json(plan_of_goal(next, order));
 }
 
@@ -121,7 +124,7 @@ AdminReply change_goal(const AdminTarget& target, const Arguments& arguments) {
     const node::ClusterAccess::Change change =
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
         was_confined = goal_of(now, name).confines();
-        catalogue::Catalogue next = TRY(with_goal(now, name, goal));
+        catalogue::Catalogue next = TRY(with_goal(now, name, with_present_regions(now, goal)));
         TRY(plan_of_goal(next, arguments).verdict());
         return next;
     };
@@ -134,7 +137,8 @@ AdminReply change_goal(const AdminTarget& target, const Arguments& arguments) {
                   node::advice_for_application(stored, name) + ".";
     else if (was_confined && !goal_of(stored, name).confines())
         warning = "The confinement is lifted, so the data may move to any region.";
-    co_return admin::to_json(GoalChange{name, options_of(goal_of(stored, name)), exists, warning});
+    const Goal now = goal_of(stored, name);
+    co_return admin::to_json(GoalChange{name, options_of(now), exists, warning, now.counted});
 }
 
 std::string text_of(const GoalChange& change) {
@@ -149,7 +153,11 @@ std::string text_of(const GoalChange& change) {
     if (!change.exists)
         return "There is no keyspace " + subject + " yet. If one is created, its goal is " +
                change.goal + ".";
-    return "The goal of " + subject + " is " + change.goal +
+    const std::string counted =
+        change.counted_regions.empty()
+            ? ""
+            : ".\nThese count as separate regions: " + join_text(change.counted_regions, ", ");
+    return "The goal of " + subject + " is " + change.goal + counted +
            ".\nReplicas and leaders move in the background. asterias placement list shows "
            "when the goal is met.";
 }
@@ -177,7 +185,8 @@ void print_goals(const json::Value& reply, const Arguments&) {
         {"keyspace", "home", "survive", "regions", "tags", "groups", "met"}};
     std::string missed;
     for (const admin::Placement::Goal& goal : all.goals) {
-        goals.push_back({goal.name, or_dash(goal.home), or_dash(goal.survive),
+        const std::string second = goal.second_home.empty() ? "" : ", then " + goal.second_home;
+        goals.push_back({goal.name, or_dash(goal.home) + second, or_dash(goal.survive),
                          or_dash(join_text(goal.regions, ",")), or_dash(join_text(goal.tags, ",")),
                          std::to_string(goal.groups),
                          !goal.met   ? "-"
@@ -192,7 +201,8 @@ void print_goals(const json::Value& reply, const Arguments&) {
 
 int run_goal_change(Invocation& call) {
     if (call.arguments.flag("dry_run"))
-        return run_check(call, {"name", "home", "survive", "regions", "tags", "force"});
+        return run_check(call,
+                         {"name", "home", "second_home", "survive", "regions", "tags", "force"});
     const std::string body = TRY_OR_EXIT(call.ask());
     const auto change = admin::from_text<GoalChange>(body);
     return call.print(body, change.warning.empty() ? text_of(change) : change.warning);
@@ -224,6 +234,9 @@ AdminCommand placement_command() {
                       {.name = "home",
                        .help = "Region of the leader; it also has all replicas, "
                                "unless --survive is region"},
+                      {.name = "second_home",
+                       .help = "Region of the leader while the home is down or unfit; it needs "
+                               "--survive region"},
                       {.name = "survive",
                        .help = "The loss that the keyspace must survive",
                        .choices = {"zone", "region"}},

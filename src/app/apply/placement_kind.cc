@@ -9,9 +9,10 @@ namespace asterias::app::apply {
 namespace {
 
 void check_placement(const Kind&, const std::string&, Object& goal, Mistakes& mistakes) {
-    if (const auto home = catalogue::region_in(goal["home"]);
-        passes(home, "home", mistakes) && goal.has("home"))
-        goal.values["home"] = *home;
+    for (const char* field : {"home", "second-home"})
+        if (const auto region = catalogue::region_in(goal[field]);
+            passes(region, field, mistakes) && goal.has(field))
+            goal.values[field] = *region;
     for (const char* field : {"regions", "tags"})
         if (const auto labels = catalogue::labels_in(join_text(items_in(goal[field]), ","));
             passes(labels, field, mistakes) && goal.has(field))
@@ -24,6 +25,7 @@ Result<Objects> read_placements(const Kind&, Cluster& cluster) {
     for (const json::Value& row : reply.array("goals"))
         if (row.string("name") != "system")
             all[row.string("name")].values = {{"home", row.string("home")},
+                                              {"second-home", row.string("second_home")},
                                               {"survive", row.string("survive")},
                                               {"regions", list_of(row.array("regions"))},
                                               {"tags", list_of(row.array("tags"))}};
@@ -38,6 +40,9 @@ Values placement_options(const Change& change) {
         options.insert(change.present->values.begin(), change.present->values.end());
     for (const char* field : {"regions", "tags"})
         options[field] = join_text(items_in(options[field]), ",");
+    // A node of 0.4.0 refuses this option, even if it is empty.
+    if (const auto second = options.extract("second-home"); second && !second.mapped().empty())
+        options["second_home"] = second.mapped();
     options["name"] = change.name;
     return options;
 }
@@ -57,6 +62,7 @@ Result<> change_placement(Cluster& cluster, const Change& change) {
 Kind placement_kind() {
     return {.name = "placement",
             .fields = {{"home"},
+                       {"second-home"},
                        {"survive", Type::Text, "", Use::Changeable, {"zone", "region"}},
                        {"regions", Type::List},
                        {"tags", Type::List},

@@ -20,6 +20,7 @@ constexpr uint32_t kOwner = 11, kFirstSlot = 12, kEndSlot = 13, kTenure = 14, kR
                    kPartitions = 16, kEntriesBefore = 24;
 constexpr uint32_t kMode = 25, kTerms = 26, kRing = 27;
 constexpr uint32_t kLevel = 1, kRegions = 64;  // the tags between these are those of sections
+constexpr uint32_t kGoalDetails = 65;
 constexpr uint8_t kMove = 1, kForce = 2, kServed = 4, kChosen = 8, kPinned = 16;
 
 // The field kRegions, which is written only if a node or a keyspace needs it.
@@ -40,19 +41,40 @@ struct Regions {
     WIRE_FIELDS(nodes, goals)
 };
 
+// The field kGoalDetails, which needs kv::Level::Inventories.
+struct GoalDetails {
+    struct Item {
+        std::string name{}, second_home{};
+        std::vector<std::string> counted{};
+        WIRE_FIELDS(name, second_home, counted)
+    };
+    std::vector<Item> goals{};
+    WIRE_FIELDS(goals)
+};
+
+// These fields can be read only after the nodes.
+struct RegionFields {
+    Bytes regions{}, goal_details{};
+};
+
 void write_regions(wire::Writer& out, const Catalogue& c) {
     Regions regions;
+    GoalDetails details;
     for (const Member& m : c.nodes)
         if (!m.region.empty() || !m.tags.empty())
             regions.nodes.push_back({m.node, m.region, m.tags});
-    for (const auto& [name, goal] : c.goals)
+    for (const auto& [name, goal] : c.goals) {
         regions.goals.push_back({name, goal});
+        if (!goal.second_home.empty() || !goal.counted.empty())
+            details.goals.push_back({name, goal.second_home, goal.counted});
+    }
     if (!regions.nodes.empty() || !regions.goals.empty())
         wire::field(out, kRegions, members::encode(regions).view());
+    if (!details.goals.empty()) wire::field(out, kGoalDetails, members::encode(details).view());
 }
 
-bool read_regions(const Bytes& field, Catalogue& c) {
-    auto regions = members::decode<Regions>(field);
+bool read_regions(const RegionFields& fields, Catalogue& c) {
+    auto regions = members::decode<Regions>(fields.regions);
     if (!regions) return false;
     for (Regions::Labels& labels : regions->nodes) {
         const auto member = std::ranges::find(c.nodes, labels.node, &Member::node);
@@ -63,6 +85,14 @@ bool read_regions(const Bytes& field, Catalogue& c) {
     for (Regions::NamedGoal& named : regions->goals) {
         if (named.goal.survives > placement::Survival::Region) return false;
         c.goals[named.name] = std::move(named.goal);
+    }
+    auto details = members::decode<GoalDetails>(fields.goal_details);
+    if (!details) return false;
+    for (GoalDetails::Item& one : details->goals) {
+        const auto goal = c.goals.find(one.name);
+        if (goal == c.goals.end()) return false;
+        goal->second.second_home = std::move(one.second_home);
+        goal->second.counted = std::move(one.counted);
     }
     return true;
 }
@@ -168,16 +198,17 @@ bool read_fields(wire::Reader& reader, Keyspace& k) {
     return fields.ok();
 }
 
-// Returns the field kRegions, which can be read only after the nodes.
-Result<Bytes> read_rest(const Bytes& rest, Catalogue& c) {
-    Bytes regions;
+Result<RegionFields> read_rest(const Bytes& rest, Catalogue& c) {
+    RegionFields regions;
     wire::Fields fields(rest);
     uint64_t level = 0;
     while (fields.next()) {
         if (fields.id() == kLevel)
             level = fields.number();
         else if (fields.id() == kRegions)
-            regions = fields.body();
+            regions.regions = fields.body();
+        else if (fields.id() == kGoalDetails)
+            regions.goal_details = fields.body();
         else if (fields.id() > kLevel && fields.id() <= static_cast<uint32_t>(kLastSection))
             c.sections[static_cast<Section>(fields.id())] = fields.body();
     }
@@ -308,7 +339,7 @@ Result<Catalogue> decode_catalogue(const Bytes& bytes) {
         r.why = reader.bytes().str();
         c.refusals.push_back(std::move(r));
     }
-    Bytes regions;
+    RegionFields regions;
     if (format != kFirstFormat && reader.ok()) regions = TRY(read_rest(reader.bytes(), c));
     if (format == kCodecFormat) read_nodes(reader, c);
     if (!read_regions(regions, c)) reader.set_failed();

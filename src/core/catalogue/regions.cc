@@ -41,8 +41,17 @@ size_t capacity_of(const std::map<std::string, size_t>& nodes, size_t share) {
 Goal goal_of_system(const Catalogue& catalogue) {
     if (catalogue.goals.empty()) return {};
     const auto usual = catalogue.goals.find(std::string(kAllKeys));
-    return {.home = usual == catalogue.goals.end() ? "" : usual->second.home,
-            .survives = regions_of(catalogue).size() >= 3 ? Survival::Region : Survival::Unstated};
+    Goal goal{.home = usual == catalogue.goals.end() ? "" : usual->second.home};
+    std::set<std::string> counted, present = regions_of(catalogue);
+    for (const auto& [name, other] : catalogue.goals)
+        counted.insert(other.counted.begin(), other.counted.end());
+    if (!counted.empty())
+        std::erase_if(present, [&](const std::string& one) { return !counted.contains(one); });
+    if (present.size() < 3) return goal;
+    goal.survives = Survival::Region;
+    goal.counted.assign(counted.begin(), counted.end());
+    if (usual != catalogue.goals.end()) goal.second_home = usual->second.second_home;
+    return goal;
 }
 
 // Returns the name of the application, the unit or the keyspace that has this group.
@@ -79,6 +88,16 @@ Result<void> check_goal(const Goal& goal) {
                     "--survive zone keeps all replicas in one region, so name it with --home");
     if (!goal.home.empty() && !placement::allows(goal, goal.home, goal.tags))
         return fail(Errc::InvalidArgument, "the home " + goal.home + " is not among --regions");
+    if (goal.second_home.empty()) return {};
+    if (goal.home.empty() || goal.survives != Survival::Region)
+        return fail(Errc::InvalidArgument,
+                    "--second-home needs --home and --survive region, since it takes over when the "
+                    "home fails");
+    if (goal.second_home == goal.home)
+        return fail(Errc::InvalidArgument, "--second-home must name another region than --home");
+    if (!placement::allows(goal, goal.second_home, goal.tags))
+        return fail(Errc::InvalidArgument,
+                    "the second home " + goal.second_home + " is not among --regions");
     return {};
 }
 
@@ -168,6 +187,10 @@ std::string obstacle_to(const Catalogue& catalogue, const Goal& goal, uint32_t c
         return "it has " + replicas + ", but its home " + goal.home + " has " +
                nodes_text(at_home) + " that may hold one. Start nodes with --region " + goal.home +
                (at_home > 0 ? fewer : "");
+    if (!goal.second_home.empty() && !in_region.contains(goal.second_home))
+        return "its second home " + goal.second_home +
+               " has no active node that may hold a replica. Start nodes with --region " +
+               goal.second_home;
     if (goal.survives == Survival::Unstated) return {};
     const std::string place(word_of(goal.survives));
     if (copies < 3)
@@ -175,9 +198,19 @@ std::string obstacle_to(const Catalogue& catalogue, const Goal& goal, uint32_t c
                ". Run asterias keyspace set NAME --copies 3";
     in_region.erase("");
     in_zone_at_home.erase("");
+    std::string unknown;
+    std::erase_if(in_region, [&](const auto& one) {
+        if (is_distinct(goal, one.first)) return false;
+        unknown = one.first;
+        return true;
+    });
     const size_t share = placement::minority_of(copies);
     const bool is_zone = goal.survives == Survival::Zone;
     if (capacity_of(is_zone ? in_zone_at_home : in_region, share) >= copies) return {};
+    if (!unknown.empty())
+        return "the region " + unknown +
+               " is newer than the goal, and does not count. If its name is mistyped, correct "
+               "--region on its nodes. If it is a further region, run asterias placement set again";
     return "a " + place + " may have only " + std::to_string(share) + " of its " + replicas +
            ", and the nodes " + (is_zone ? "of " + goal.home : "that may hold them") +
            " are in too few " + place + "s for that. Start nodes with another --" + place +
@@ -207,6 +240,16 @@ std::vector<std::string> obstacles_to(const Catalogue& catalogue, std::string_vi
     return obstacles;
 }
 
+Goal with_present_regions(const Catalogue& catalogue, Goal goal) {
+    if (goal.survives != Survival::Region || catalogue.level < kv::Level::Inventories) return goal;
+    std::set<std::string> counted = regions_of(catalogue);
+    counted.insert(goal.regions.begin(), goal.regions.end());
+    counted.insert({goal.home, goal.second_home});
+    counted.erase("");
+    goal.counted.assign(counted.begin(), counted.end());
+    return goal;
+}
+
 Result<Catalogue> with_goal(const Catalogue& catalogue, std::string_view name, const Goal& goal) {
     Catalogue next = changed(catalogue);
     if (goal == Goal()) {
@@ -217,6 +260,15 @@ Result<Catalogue> with_goal(const Catalogue& catalogue, std::string_view name, c
     if (catalogue.level < kv::Level::Histories)
         return fail(Errc::Conflict,
                     "goals need all nodes at this version. First run asterias upgrade finalize");
+    if (!goal.second_home.empty() && catalogue.level < kv::Level::Inventories)
+        return fail(Errc::Conflict,
+                    "--second-home needs all nodes at this version. First run asterias upgrade "
+                    "finalize");
+    if (!goal.second_home.empty() && name == kSqlGoal)
+        return fail(
+            Errc::InvalidArgument,
+            "PostgreSQL fails over to a synchronous standby in any region, so @sql takes no "
+            "--second-home");
     TRY(check_goal_name(catalogue, name));
     TRY(check_goal(goal));
     if (const Keyspace* k = catalogue.find(name);

@@ -48,6 +48,9 @@ Result<void> check_copies(const Catalogue& catalogue, std::string_view keyspace,
 // Returns the obstacles for all keyspaces that would have the goal of this name.
 std::vector<std::string> obstacles_to(const Catalogue& catalogue, std::string_view name);
 
+// Returns the goal with the regions that count towards its survival from now on: those that have an
+// active node, and those that it names. Before `asterias upgrade finalize`, all regions count.
+placement::Goal with_present_regions(const Catalogue& catalogue, placement::Goal goal);
 // An empty goal removes the goal of that name. Errors: InvalidArgument, NotFound, Limit, and
 // Conflict before `asterias upgrade finalize`.
 Result<Catalogue> with_goal(const Catalogue& catalogue, std::string_view name,

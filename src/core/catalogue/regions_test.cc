@@ -121,5 +121,18 @@ TEST_F(Regions, GoalsAndLabelsSurviveTheFormat) {
     EXPECT_EQ(with_goal(c, "*", {.home = "eu"}).error().code, Errc::Conflict);
 }
 
+TEST_F(Regions, ASecondHomeAndTheCountedRegionsWaitForTheirLevel) {
+    Goal goal{.home = "eu", .survives = Survival::Region};
+    EXPECT_EQ(with_present_regions(c, goal), goal);
+    goal.second_home = "us";
+    EXPECT_EQ(with_goal(c, kAllKeys, goal).error().code, Errc::Conflict);
+    c.level = kv::Level::Inventories;
+    set(kAllKeys, with_present_regions(c, goal));
+    EXPECT_EQ(decode_catalogue(encode(c)).value().goals, c.goals);
+    EXPECT_EQ(goal_of(c, "system"), goal_of(c, "default"));
+    c.nodes.back().region = "aisa";
+    EXPECT_TRUE(obstacle_to(c, goal_of(c, "default"), 3).starts_with("the region aisa is newer"));
+}
+
 }  // namespace
 }  // namespace asterias::catalogue::regions_test

@@ -19,13 +19,17 @@ struct Place {
 
 // The lowest value suits best.
 struct Misfit {
-    size_t excess = 0;  // replicas above the share of the region
+    size_t excess = 0;  // replicas above the share of the region, which is 0 if it is not distinct
     bool is_away = false;
     size_t zone_mates = 0;
     auto operator<=>(const Misfit&) const = default;
 };
 
 bool allows(const Goal& goal, std::string_view region, const std::vector<std::string>& tags);
+// False if the goal must survive a region, and this one may be any of the others.
+bool is_distinct(const Goal& goal, std::string_view region);
+// Ranks a region for the leader, and returns 0 for the best one.
+int rank_for_leader(const Goal& goal, std::string_view region);
 // False if the goal wants all replicas in its home.
 bool spreads(const Goal& goal);
 // Returns how many of a group's replicas can fail while a majority remains, and at least 1.

@@ -14,17 +14,39 @@ std::string region_of(const View& view, NodeId node) {
     return found ? found->region : "";
 }
 
-// Returns the region or zone whose loss would take the majority, if there is one.
-std::optional<std::string> fatal_place(const View& view, const Group& group) {
+// Returns the region or zone whose loss would take the majority, if there is one. `doubtful` voters
+// may be in any of them.
+std::optional<std::string> fatal_place(const View& view, const Group& group, size_t doubtful) {
     std::map<std::string, size_t> voters;
     for (const Voter& voter : group.voters) {
         const Node* node = view.find(voter.node);
-        if (!node) continue;
+        if (!node || !is_distinct(group.goal, node->region)) continue;
         const std::string& place =
             group.goal.survives == Survival::Zone ? node->zone : node->region;
-        if (2 * ++voters[place] >= group.voters.size()) return place.empty() ? "(none)" : place;
+        if (2 * (++voters[place] + doubtful) >= group.voters.size())
+            return place.empty() ? "(none)" : place;
     }
     return std::nullopt;
+}
+
+// Says which loss the group would not survive, or returns an empty text.
+std::string fatal_loss(const View& view, const Group& group) {
+    if (const auto place = fatal_place(view, group, 0))
+        return "it would stop if the " + std::string(word_of(group.goal.survives)) + " " + *place +
+               " failed";
+    std::vector<const Node*> doubtful;
+    for (const Voter& voter : group.voters)
+        if (const Node* node = view.find(voter.node);
+            node && !is_distinct(group.goal, node->region))
+            doubtful.push_back(node);
+    if (doubtful.empty() ||
+        (2 * doubtful.size() < group.voters.size() && !fatal_place(view, group, doubtful.size())))
+        return {};
+    const Node& node = *doubtful.front();
+    return "it relies on node " + to_string(node.id) +
+           (node.region.empty()
+                ? ", which has no region"
+                : ", whose region " + node.region + " was not known when the goal was set");
 }
 
 }  // namespace
@@ -46,15 +68,18 @@ std::string shortfall(const View& view, const Group& group) {
                    "; its tags: " + (node->tags.empty() ? "none" : join_text(node->tags, ",")) +
                    ")";
     if (goal.survives != Survival::Unstated)
-        if (const auto place = fatal_place(view, group))
-            return "it would stop if the " + std::string(word_of(goal.survives)) + " " + *place +
-                   " failed";
+        if (std::string loss = fatal_loss(view, group); !loss.empty()) return loss;
     if (goal.home.empty()) return {};
     if (region_of(view, group.leader) != goal.home)
         return "its leader is node " + to_string(group.leader) + ", outside " + goal.home;
     for (const Voter& voter : group.voters)
         if (goal.survives != Survival::Region && region_of(view, voter.node) != goal.home)
             return "it has a replica on node " + to_string(voter.node) + ", outside " + goal.home;
+    const auto is_second = [&](const Voter& voter) {
+        return !voter.witness && region_of(view, voter.node) == goal.second_home;
+    };
+    if (!goal.second_home.empty() && std::ranges::none_of(group.voters, is_second))
+        return "it has no replica in its second home " + goal.second_home;
     return {};
 }
 

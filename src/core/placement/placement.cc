@@ -175,6 +175,13 @@ private:
     bool is_at_home(const Group& g, NodeId node) const {
         return g.goal.home.empty() || place_of(node).region == g.goal.home;
     }
+    int rank_of_leader(const Group& g, NodeId node) const {
+        return rank_for_leader(g.goal, place_of(node).region);
+    }
+    // A node to which leaders may not return yet comes after all others.
+    bool is_held_back(const Group& g, NodeId node) const {
+        return !g.goal.home.empty() && !view_.find(node)->is_steady;
+    }
     Place place_of(NodeId node) const {
         const Node* n = view_.find(node);
         return n ? Place{n->region, n->zone} : Place{};
@@ -197,7 +204,8 @@ private:
     static bool is_sending(const Group& g, NodeId node) { return node == g.leader && g.sent > 0; }
 
     // Ranks a node for the replica that is now on `without`. The second part is the round trip from
-    // the home. It counts less in the present region, so that no replica follows the jitter.
+    // the home. It counts less in the present region, so that no replica follows the jitter. The
+    // second home counts as the nearest region.
     using Rank = std::pair<Misfit, uint64_t>;
     Rank rank(const Group& g, NodeId node, NodeId without) const {
         std::vector<Place> others;
@@ -210,6 +218,8 @@ private:
             distance -= std::min(distance, distance / 4 + kJitterMicros);
         else if (distance == 0 && !is_at_home(g, node))
             distance = UINT64_MAX;  // not measured
+        if (!g.goal.second_home.empty())
+            distance = rank_of_leader(g, node) <= 1 ? 0 : std::max<uint64_t>(distance, 1);
         return {misfit_of(g.goal, minority_of(g.wanted), place, others), distance};
     }
 
@@ -230,7 +240,8 @@ private:
     NodeId heir(const Group& g) {
         if (is_sending(g, g.leader)) return {};
         const auto order = [&](NodeId node) {
-            return std::pair(!is_at_home(g, node), leads_.beside(g, node));
+            return std::tuple(is_held_back(g, node), rank_of_leader(g, node),
+                              leads_.beside(g, node));
         };
         NodeId best;
         for (const Voter& v : g.voters) {
@@ -317,7 +328,8 @@ private:
     std::optional<Move> return_home(const Group& g) {
         if (!may_move(g) || !g.may_return || is_at_home(g, g.leader)) return std::nullopt;
         const NodeId to = heir(g);
-        if (!to || !is_at_home(g, to) || !view_.find(to)->is_steady) return std::nullopt;
+        if (!to || is_held_back(g, to) || rank_of_leader(g, to) >= rank_of_leader(g, g.leader))
+            return std::nullopt;
         return Move{Kind::Transfer, g.id, g.leader, to, Reason::Goal};
     }
 
@@ -350,7 +362,8 @@ private:
         double best_gain = 0;
         for (const Group& g : view_.groups) {
             const NodeId to = may_move(g) && !g.resting ? heir(g) : NodeId();
-            if (!to || (!is_at_home(g, to) && is_at_home(g, g.leader))) continue;
+            if (!to || is_held_back(g, to) || rank_of_leader(g, to) != rank_of_leader(g, g.leader))
+                continue;
             const double weight = lead_weight(g);
             const double surplus = leads_.beside(g, g.leader) - leads_.beside(g, to);
             const double gain = weight * (surplus - kMargin * weight);

@@ -40,7 +40,7 @@ struct Node {
     uint64_t bulk_room = 0;      // free bytes on further disks, which only bulk groups can use
     std::string region{};
     std::vector<std::string> tags{};  // ascending
-    bool is_steady = true;  // it has been up for long enough that leaders may return to it
+    bool is_steady = true;            // leaders may return to it now
     bool up() const { return presence == Presence::Up; }
 };
 
@@ -78,7 +78,7 @@ struct Group : Report {
     uint32_t pool = 0;
     bool is_bulk = false;
     Goal goal{};
-    bool may_return = true;  // the leader may move to the home now
+    bool may_return = true;  // the leader may move to a home now
 
     bool allows(const Node& node) const;
     uint64_t room_on(const Node& node) const {

@@ -391,5 +391,55 @@ TEST(Placement, AConfinedReplicaIsRebuiltNowhereElseAndALeaderWaitsForASteadyHom
     EXPECT_EQ(step(view), "");
 }
 
+View view_over(const std::vector<std::string>& regions, const std::vector<uint64_t>& members) {
+    View view = view_of(regions.size(), {members});
+    for (size_t i = 0; i < regions.size(); ++i)
+        view.nodes[i].region = regions[i];
+    return view;
+}
+
+TEST(Placement, ASecondHomeGetsAReplicaAndLeadsWhileTheHomeIsUnfit) {
+    View view = view_over({"eu", "us", "uk", "asia"}, {1, 2, 3});
+    view.round_trips_us = {
+        {{"eu", "uk"}, 2'000}, {{"eu", "us"}, 80'000}, {{"asia", "eu"}, 150'000}};
+    Group& g = view.groups[0];
+    g.goal = {.home = "eu", .survives = Survival::Region, .second_home = "asia"};
+    EXPECT_EQ(shortfall(view, g), "it has no replica in its second home asia");
+    EXPECT_TRUE(step(view).starts_with("moving the replica of a from node 2 to node 4"));
+    EXPECT_EQ(step(view) + shortfall(view, g), "");
+    g.leader = NodeId(3);
+    view.nodes[0].is_steady = false;
+    EXPECT_TRUE(step(view).starts_with("moving the lead of a from node 3 to node 4"));
+    EXPECT_EQ(step(view), "");
+    view.nodes[0].is_steady = true;
+    EXPECT_TRUE(step(view).starts_with("moving the lead of a from node 4 to node 1"));
+}
+
+TEST(Placement, NoLeaderGoesToAnUnsteadyHomeForTheSakeOfEvenness) {
+    View view = view_of(3, std::vector(6, std::vector<uint64_t>{2, 1, 3}));
+    view.nodes[0].region = "eu";
+    view.nodes[0].is_steady = false;
+    for (Group& g : view.groups)
+        g.goal.home = "eu";
+    while (!step(view).empty()) {
+    }
+    EXPECT_EQ(std::ranges::count(view.groups, NodeId(1), &Group::leader), 0);
+    EXPECT_GT(std::ranges::count(view.groups, NodeId(3), &Group::leader), 0);
+}
+
+TEST(Placement, AMistypedOrMissingRegionMeetsNoGoalAndAttractsNoReplica) {
+    for (const std::string doubtful : {"ue", ""}) {
+        View view = view_over({"eu", "us", doubtful, "asia"}, {1, 2, 3});
+        view.round_trips_us = {
+            {{"eu", "ue"}, 200}, {{"eu", "us"}, 80'000}, {{"asia", "eu"}, 150'000}};
+        Group& g = view.groups[0];
+        g.goal = {.home = "eu", .survives = Survival::Region};
+        if (!doubtful.empty()) g.goal.counted = {"asia", "eu", "us"};
+        EXPECT_TRUE(shortfall(view, g).starts_with("it relies on node 3"));
+        EXPECT_TRUE(step(view).starts_with("moving the replica of a from node 3 to node 4"));
+        EXPECT_EQ(step(view) + shortfall(view, g), "");
+    }
+}
+
 }  // namespace
 }  // namespace asterias::placement

@@ -25,7 +25,9 @@ struct Placement {
         std::optional<bool> met{};                  // absent if no group has this goal
         std::optional<std::string> what{}, next{};  // if it is not met
         bool has_room = true;                       // it allows enough nodes for a new keyspace
-        JSON_FIELDS(name, home, survive, regions, tags, groups, met, what, next, has_room)
+        std::string second_home{};
+        JSON_FIELDS(name, home, survive, regions, tags, groups, met, what, next, has_room,
+                    second_home)
     };
     std::vector<Region> regions;
     std::vector<RoundTrip> round_trips;

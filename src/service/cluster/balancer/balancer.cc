@@ -27,8 +27,6 @@ constexpr Duration kAfterTransfer = seconds(15 * 60);
 // A node may give up leadership again by itself. So after the balancer has moved a group's leader,
 // the group rests for this multiple of the setting balance-after.
 constexpr int kRests = 10;
-// A leader returns home only to a node that has been up for this long, and only once in this time.
-constexpr Duration kSteadyAfter = seconds(3);
 
 ReplicaChange order_of(const Move& move) {
     ReplicaChange order;
@@ -172,7 +170,7 @@ port::Task<Result<void>> Balancer::begin(const ClusterView& seen, Move move) {
     const std::string words = describe(seen.view, move);
     const auto begun = co_await carry_out(access_, seen, move);
     if (move.kind == Move::Kind::Transfer && move.reason == Reason::Goal)
-        returned_until_[move.group] = access_.now() + kSteadyAfter;
+        returns_.note_order(move.group, move.to, access_.now());
     if (!begun) {
         refused_until_[move.group] = access_.now() + kAfterRefusal;
         log_.info("not " + words + ": " + begun.error().context);
@@ -199,13 +197,8 @@ void Balancer::add_pace(ClusterView& seen) {
     if (seen.transferred) leads_held_until_ = now + kAfterTransfer;
     view.spread_copies = options_.spreads() && now - all_up_since_ > options_.after;
     view.spread_leaders = view.spread_copies && now >= leads_held_until_;
-    for (auto* until : {&refused_until_, &resting_until_, &returned_until_})
+    for (auto* until : {&refused_until_, &resting_until_})
         std::erase_if(*until, [now](const auto& entry) { return entry.second <= now; });
-    std::erase_if(missed_at_, [now](const auto& one) { return one.second + kSteadyAfter <= now; });
-    for (placement::Node& node : view.nodes) {
-        if (!node.up()) missed_at_[node.id] = now;
-        node.is_steady = !missed_at_.contains(node.id);
-    }
     const Ledger ledger = ledger_of(*seen.catalogue);
     for (placement::Group& group : view.groups) {
         // Skip groups under repair, because the repair itself rebuilds the replica on its node.
@@ -213,13 +206,16 @@ void Balancer::add_pace(ClusterView& seen) {
             group.refused |= node.up() && node.active && ledger.open_repair(group.id, node.id);
         group.refused |= refused_until_.contains(group.id);
         group.resting = resting_until_.contains(group.id);
-        group.may_return = now >= leads_held_until_ && !returned_until_.contains(group.id);
+        group.may_return = now >= leads_held_until_;
     }
+    if (now < leads_held_until_) returns_.forget_orders();
+    returns_.pace(view, now);
 }
 
 void Balancer::note_findings(const ClusterView& seen) {
     const std::string follow = "Nothing to do: asterias node list shows the progress.";
     findings_ = findings_of_goals(seen, options_);
+    std::ranges::move(returns_.findings(access_.now()), std::back_inserter(findings_));
     for (const placement::Group& g : seen.view.groups)
         if (const auto move = under_way(seen.view, g); move && move->reason != Reason::Hand)
             findings_.push_back({FindingCode::BalancerMoving, g.leader, g.id, g.name,

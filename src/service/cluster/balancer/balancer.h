@@ -6,6 +6,7 @@
 
 #include "service/cluster/balancer/surveyor.h"
 #include "service/cluster/health/findings.h"
+#include "service/cluster/regions/returns.h"
 #include "service/node/shard/options.h"
 
 namespace asterias::node {
@@ -40,8 +41,8 @@ private:
     Counter& moves_;
     Instant all_up_since_, leads_held_until_;
     size_t nodes_ = 0;
-    std::map<GroupId, Instant> refused_until_, resting_until_, returned_until_;
-    std::map<NodeId, Instant> missed_at_;  // the last round in which the node did not answer
+    std::map<GroupId, Instant> refused_until_, resting_until_;
+    Returns returns_;
     std::vector<Finding> findings_;
 };
 

@@ -57,7 +57,8 @@ std::string advice_for(const ClusterView& seen, const placement::Group& group,
                "set " +
                group.name + " --copies auto.";
     return "Nothing to do: the balancer moves its replicas and its leader next. After a transfer "
-           "by hand, it leaves the leaders alone for 15 minutes.";
+           "by hand, it leaves the leaders alone for 15 minutes. It also waits longer each time "
+           "that they have left their home again.";
 }
 
 struct Verdict {
@@ -172,6 +173,7 @@ admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& opt
         const Verdict& verdict = verdicts[name];
         auto& row = all.goals.emplace_back(name, goal.home, std::string(word_of(goal.survives)),
                                            goal.regions, goal.tags, verdict.groups, std::nullopt);
+        row.second_home = goal.second_home;
         row.has_room = nodes_for(*seen.catalogue, goal) >=
                        std::min(catalogue::kUsualCopies, active_nodes(*seen.catalogue));
         if (verdict.groups > 0) row.met = !verdict.example;
