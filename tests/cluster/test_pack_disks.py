@@ -168,6 +168,32 @@ def test_one_node_outlives_a_kill_during_a_move_and_an_absent_disk(start_cluster
     await_why(node, DONE, "All is well")
 
 
+def test_packs_outlive_a_drain_onto_themselves_and_need_a_marked_disk(start_cluster: Start) -> None:
+    cluster = start_cluster(with_disks(new_cluster(1), "a"))
+    (node,) = cluster.nodes
+    records = produce(node, 10)
+    poll(lambda: packs_on(node, "a"), PATIENCE, "a moved pack")
+    await_moves(node)
+    # As a pool does, `a` now shows the files of `b`. The node cannot write its mark on `c`.
+    for pack in packs_on(node, "a"):
+        real = disk(node, "b") / pack.parent.name / pack.name
+        real.parent.mkdir(parents=True, exist_ok=True)
+        pack.symlink_to(pack.rename(real))
+    (marked,) = disk(node, "a").glob("fragments-*")
+    disk(node, "c").mkdir()
+    (disk(node, "c") / marked.name).touch()
+    set_disks(node, "abc")
+    poll(lambda: list(disk(node, "b").glob("packs-*/stamp")), PATIENCE, "the listing of b")
+    set_disks(node, "bc")
+    await_states(node, b="serving", c="failed")
+    cluster.restart(node)  # which closes the files
+    expect_records(node, records)
+    assert not list(disk(node, "c").glob("packs-*"))
+    await_why(node, CHECK_FAILED, str(disk(node, "c")))
+    (disk(node, "c") / marked.name).unlink()
+    poll(lambda: list(disk(node, "c").glob("packs-*")), PATIENCE, "a folder on the marked disk")
+
+
 def test_an_old_copy_or_a_new_directory_leaves_the_packs_alone(start_cluster: Start) -> None:
     cluster = start_cluster(with_disks(new_cluster(1), "a"))
     (node,) = cluster.nodes

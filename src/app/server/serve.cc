@@ -151,9 +151,12 @@ public:
             if (wanted != node::EngineWanted::Main) {
                 rocks = engine::for_bulk(std::move(rocks));
                 rocks.block_cache_bytes = std::min(rocks.block_cache_bytes, shares.bulk_cache);
-                rocks.packs = {.stream_of = kv::pack_stream_of,
-                               .writers = static_cast<uint32_t>(runtime_.shard_count()),
-                               .may_replace = kv::replaces_chunk};
+                rocks.packs = {
+                    .stream_of = kv::pack_stream_of,
+                    .writers = static_cast<uint32_t>(runtime_.shard_count()),
+                    .may_replace = kv::replaces_chunk,
+                    .disk_mark = "fragments-" + to_string(node_->identity().founding.cluster) +
+                                 "-" + to_string(node_->identity().node) + "/asterias-fragments"};
             }
             if (wanted == node::EngineWanted::Bulk) return engine::open_rocks(rocks);
             runtime_.unwatched(ShardId(0), [&] { opened = engine::open_rocks(rocks); });

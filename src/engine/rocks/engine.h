@@ -31,6 +31,8 @@ struct PackRule {
     uint32_t writers = 1;  // threads
     // Returns true for a small value that may replace a packed one, whose space is then freed soon.
     bool (*may_replace)(std::string_view key, const Bytes& value) = nullptr;
+    // A further disk takes packs only while it has a file with this relative path, unless that is empty.
+    std::string disk_mark{};
 };
 
 // Memory: at most write_buffer_bytes * write_buffers_max + block_cache_bytes, and about 20 KiB per

@@ -1,12 +1,16 @@
+#include <algorithm>
 #include <charconv>
 #include <fcntl.h>
 #include <filesystem>
 #include <future>
+#include <random>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/checksum/crc32c.h"
+#include "base/hash.h"
 #include "engine/rocks/packs/folder_internal.h"
 #include "engine/rocks/rocks_internal.h"
 
@@ -18,7 +22,7 @@ constexpr Duration kCallStep = milliseconds(100);
 constexpr int kCallSteps = 100;
 constexpr size_t kCopiedBytes = size_t{1024} * 1024;
 constexpr off_t kUnwrittenBytes = off_t{8} * 1024 * 1024;  // of a copy that passes no gate
-constexpr const char* kUnfinishedName = "/unfinished";
+constexpr std::string_view kUnfinishedName = "unfinished";
 
 std::unexpected<Error> failure_at(const std::string& path, int number = errno) {
     const bool lacks_resources = number == EMFILE || number == ENFILE || number == ENOMEM;
@@ -102,6 +106,11 @@ std::string Folder::path_of(uint64_t pack) const {
     return path + "/" + std::to_string(pack).append(kPackSuffix);
 }
 
+// Two paths may lead to one folder, and their threads must not write to the same file.
+std::string Folder::unfinished_path() const {
+    return path + "/" + std::string(kUnfinishedName) + "-" + std::to_string(stable_hash(path));
+}
+
 Result<void> Folder::run(std::move_only_function<void()> work) {
     if (calls_ == 0) is_stuck_ = false;
     if (!is_stuck_) {
@@ -125,6 +134,14 @@ Result<Folder::FilePtr> Folder::open(std::string name, int flags) {
         const int fd = ::open(own.c_str(), flags | O_CLOEXEC, 0600);
         if (fd < 0) return failure_at(own);
         return std::make_shared<File>(own, fd);
+    });
+}
+
+Result<bool> Folder::has_beside(const std::string& name) {
+    return call([file = path.substr(0, path.rfind('/') + 1) + name]() -> Result<bool> {
+        if (::access(file.c_str(), F_OK) == 0) return true;
+        if (errno == ENOENT || errno == ENOTDIR) return false;
+        return failure_at(file);
     });
 }
 
@@ -164,7 +181,7 @@ Result<Folder::Probe> Folder::probe(bool creates) {
 }
 
 Result<void> Folder::stamp(std::string text) {
-    const FilePtr file = TRY(open(path + kUnfinishedName, O_WRONLY | O_CREAT | O_TRUNC));
+    const FilePtr file = TRY(open(unfinished_path(), O_WRONLY | O_CREAT | O_TRUNC));
     return call([this, file, held = directory_, own = std::move(text)]() -> Result<void> {
         TRY(file->write({0, Bytes::copy(own)}));
         TRY(file->sync());
@@ -195,7 +212,7 @@ Result<uint64_t> Folder::size_of(uint64_t pack) {
 }
 
 Result<uint64_t> Folder::fill(const FilePtr& copy, Folder& source, uint64_t pack,
-                              const std::atomic<bool>& is_stopping) {
+                              const std::atomic<bool>& is_stopping, std::vector<Copied>& pieces) {
     const FilePtr from = TRY(of_source(source.open(source.path_of(pack), O_RDONLY)));
     port::DiskGate* const shared = gate();
     for (off_t end = 0; !is_stopping;) {
@@ -204,6 +221,7 @@ Result<uint64_t> Folder::fill(const FilePtr& copy, Folder& source, uint64_t pack
         const File::Piece piece = TRY(of_source(source.call(read)));
         if (piece.bytes.empty()) return piece.offset;
         end = piece.offset + static_cast<off_t>(piece.bytes.size());
+        pieces.push_back({piece.offset, piece.bytes.size(), crc32c(piece.bytes.view())});
         TRY(call([copy, piece, shared, end]() -> Result<void> {
             TRY(copy->write(piece));
             if (!shared) return copy->write_back(end - kUnwrittenBytes);
@@ -215,17 +233,61 @@ Result<uint64_t> Folder::fill(const FilePtr& copy, Folder& source, uint64_t pack
     return fail(Errc::Cancelled, "engine: closing");
 }
 
+// Requires: the copy is synced, so that the kernel can forget its pages.
+Result<void> Folder::read_back(const std::vector<Copied>& pieces,
+                               const std::atomic<bool>& is_stopping) {
+    const FilePtr copy = TRY(open(unfinished_path(), O_RDONLY));
+    for (const Copied& piece : pieces) {
+        if (is_stopping) return fail(Errc::Cancelled, "engine: closing");
+        TRY(call([copy, piece, is_first = &piece == pieces.data()]() -> Result<void> {
+            if (is_first) ::posix_fadvise(copy->fd, 0, 0, POSIX_FADV_DONTNEED);
+            std::string bytes(piece.bytes, '\0');
+            TRY(copy->check(::pread(copy->fd, bytes.data(), bytes.size(), piece.offset)));
+            if (crc32c(bytes) == piece.checksum) return {};
+            return fail(Errc::Io, copy->path + " does not read back as it was written");
+        }));
+    }
+    return {};
+}
+
 Result<uint64_t> Folder::copy_from(Folder& source, uint64_t pack,
                                    const std::atomic<bool>& is_stopping) {
-    const FilePtr copy = TRY(open(path + kUnfinishedName, O_WRONLY | O_CREAT | O_TRUNC));
-    const uint64_t bytes = TRY(fill(copy, source, pack, is_stopping));
-    return call([copy, bytes, held = directory_, name = path_of(pack)]() -> Result<uint64_t> {
+    const FilePtr copy = TRY(open(unfinished_path(), O_WRONLY | O_CREAT | O_TRUNC));
+    std::vector<Copied> pieces;
+    const uint64_t bytes = TRY(fill(copy, source, pack, is_stopping, pieces));
+    TRY(call([copy, bytes]() -> Result<void> {
         TRY(copy->check(::ftruncate(copy->fd, static_cast<off_t>(bytes))));
-        TRY(copy->sync());
+        return copy->sync();
+    }));
+    TRY(read_back(pieces, is_stopping));
+    return call([copy, bytes, held = directory_, name = path_of(pack)]() -> Result<uint64_t> {
         TRY(copy->check(::rename(copy->path.c_str(), name.c_str())));
         TRY(held->sync());
         return bytes;
     });
+}
+
+// A FUSE or network file system would otherwise answer from its cache.
+Result<int64_t> Folder::modified_at(uint64_t pack) {
+    return call([name = path_of(pack)]() -> Result<int64_t> {
+        struct statx about{};
+        if (::statx(AT_FDCWD, name.c_str(), AT_STATX_FORCE_SYNC, STATX_MTIME, &about) != 0)
+            return failure_at(name);
+        return about.stx_mtime.tv_sec;
+    });
+}
+
+// A pool shows the files of its disks under other inodes and locks. So this file gets a random time
+// of the past, which the other path must not show. A hole that is made meanwhile resets the time.
+bool Folder::has_own_file(uint64_t pack, Folder& other) {
+    constexpr int64_t kYear1985 = 473'385'600, kTimes = 1 << 28;
+    const int64_t mark = kYear1985 + 2 * (std::random_device()() % kTimes);  // FAT has even seconds
+    const Result<void> marked = call([name = path_of(pack), mark]() -> Result<void> {
+        const timespec times[] = {{0, UTIME_OMIT}, {mark, 0}};
+        if (::utimensat(AT_FDCWD, name.c_str(), times, 0) != 0) return failure_at(name);
+        return {};
+    });
+    return marked && other.modified_at(pack).value_or(mark) != mark && modified_at(pack) == mark;
 }
 
 // A file that stays is found again by the next listing.
@@ -239,10 +301,17 @@ void Folder::remove_file(std::string name) {
 
 void Folder::remove(uint64_t pack) { remove_file(path_of(pack)); }
 
-void Folder::remove_unfinished() { remove_file(path + kUnfinishedName); }
+void Folder::remove_unfinished() {
+    remove_file(unfinished_path());
+    remove_file(path + "/" + std::string(kUnfinishedName));  // of earlier releases
+}
 
 void Folder::dissolve() {
-    remove_unfinished();
+    const auto left = names();
+    if (!left || std::ranges::any_of(*left, [](const auto& name) { return pack_named(name) != 0; }))
+        return;
+    for (const std::string& name : *left)
+        if (name.starts_with(kUnfinishedName)) remove_file(path + "/" + name);
     remove_file(stamp_path());
     std::ignore = call([held = directory_] { return held->check(::rmdir(held->path.c_str())); });
 }

@@ -43,6 +43,8 @@ public:
         return std::move(*result);
     }
 
+    // Returns true if the directory that contains this folder has a file with this relative path.
+    Result<bool> has_beside(const std::string& name);
     // Opens and locks the folder if necessary, and reads from its device.
     // Errors: Limit (the process lacks resources, which says nothing about the disk), and others.
     Result<Probe> probe(bool creates);
@@ -53,12 +55,14 @@ public:
     // Returns the names in this folder, or in the directory that contains it.
     Result<std::set<std::string>> names(bool of_parent = false);
     Result<uint64_t> size_of(uint64_t pack);
-    // Makes a durable copy with the same holes, and returns its size.
+    // Makes a durable copy with the same holes, reads it back, and returns its size.
     // Errors: Corrupt (the source cannot be read), Cancelled, Limit, and those of this disk.
     Result<uint64_t> copy_from(Folder& source, uint64_t pack, const std::atomic<bool>& is_stopping);
+    // Returns true if both folders have a file of the pack, and these are proved to be two files.
+    bool has_own_file(uint64_t pack, Folder& other);
     void remove(uint64_t pack);
     void remove_unfinished();
-    // Deletes the folder, which has no packs.
+    // Deletes the folder, unless it has packs.
     void dissolve();
 
     const std::string path;
@@ -66,11 +70,19 @@ public:
 private:
     struct File;
     using FilePtr = std::shared_ptr<File>;
+    struct Copied {
+        off_t offset;
+        size_t bytes;
+        uint32_t checksum;
+    };
 
     Result<void> run(std::move_only_function<void()> work);
     Result<FilePtr> open(std::string name, int flags);
     Result<uint64_t> fill(const FilePtr& copy, Folder& source, uint64_t pack,
-                          const std::atomic<bool>& is_stopping);
+                          const std::atomic<bool>& is_stopping, std::vector<Copied>& pieces);
+    Result<void> read_back(const std::vector<Copied>& pieces, const std::atomic<bool>& is_stopping);
+    Result<int64_t> modified_at(uint64_t pack);
+    std::string unfinished_path() const;
     void remove_file(std::string name);
     port::DiskGate* gate() const { return !home_ || device_ == home_->device_ ? gate_ : nullptr; }
 

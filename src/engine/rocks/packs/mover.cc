@@ -185,6 +185,7 @@ void Mover::look_at_home() {
 void Mover::start_drive(const std::string& path) {
     Folder& folder = places_.folder_at(path + "/" + std::string(kFolderPrefix) + record_.name);
     Drive& drive = drives_.emplace_back(path, folder);
+    drive.is_new = listed_.has_value();
     drive.thread = std::thread([this, &drive] { run(drive); });
 }
 
@@ -216,11 +217,18 @@ void Mover::watch(Drive& drive) {
 Result<void> Mover::examine(Drive& drive) {
     std::unique_lock lock(mutex_);
     const std::string stamp = own_stamp();
-    const bool may_stamp = !stamp.empty();
-    const bool creates = may_stamp && is_listed(drive);
+    const bool is_wanted = is_listed(drive);
     lock.unlock();
-    const Folder::Probe probe = TRY(drive.folder.probe(creates));
+    const std::string& mark = store_.options.rule.disk_mark;
+    const bool is_accepted = mark.empty() || TRY(drive.folder.has_beside(mark));
+    const bool may_stamp = !stamp.empty() && is_accepted;
+    auto probed = drive.folder.probe(may_stamp && is_wanted);
+    // The node has yet to accept a new disk, or reports why it does not.
+    if (!probed && probed.error().code == Errc::NotFound && !is_accepted && drive.is_new) return {};
+    const Folder::Probe probe = TRY(std::move(probed));
     lock.lock();
+    drive.is_new = false;
+    drive.is_accepted = is_accepted;
     // The tables of an older copy would take the newer packs for garbage.
     if (!probe.stamp.empty() && !knows(probe.stamp))
         return fail(Errc::Conflict,
@@ -231,7 +239,7 @@ Result<void> Mover::examine(Drive& drive) {
     drive.probe = probe;
     lock.unlock();
     if (is_new || Clock::now() >= drive.next_listing) TRY(list(drive));
-    if (!may_stamp) drive.next_probe = {};
+    if (stamp.empty()) drive.next_probe = {};
     if (!may_stamp || (probe.stamp == stamp && !drive.error)) return {};
     if (Clock::now() < drive.next_write && !(is_new && probe.stamp.empty())) return {};
     // A disk that has failed must prove that it takes writes.
@@ -290,7 +298,7 @@ bool Mover::retire(Drive& drive) {
         if (!is_empty() || !list(drive) || !is_empty()) return false;
         remove_surplus(drive);
         drive.folder.dissolve();
-    } else if (places_.is_incomplete()) {
+    } else if (!drive.is_new && places_.is_incomplete()) {
         return false;
     }
     drive.folder.close();
@@ -306,7 +314,8 @@ uint64_t Mover::room_on(const Drive& drive) const {
     const port::Space& space = drive.probe.space;
     const bool is_home = &drive == &home_;
     if (!may_write_ || !drive.is_readable || drive.has_ended) return 0;
-    if (!is_home && (drive.error || !is_listed(drive) || !drive.probe.stamp.starts_with(run_)))
+    if (!is_home && (drive.error || !drive.is_accepted || !is_listed(drive) ||
+                     !drive.probe.stamp.starts_with(run_)))
         return 0;
     const uint64_t left = is_home ? kReservesOfCopies * store_.options.reserve_bytes
                                   : port::default_reserve(space.total) * 3 / 2;
@@ -385,8 +394,9 @@ bool Mover::move_to(Drive& drive) {
 
 void Mover::remove_surplus(Drive& drive) {
     if (!may_write_ || !drive.is_readable) return;
-    for (const uint64_t pack : places_.take_surplus(drive.folder))
-        if (!is_stopping_) drive.folder.remove(pack);
+    for (const auto& [pack, place] : places_.take_surplus(drive.folder))
+        if (!is_stopping_ && (!place || drive.folder.has_own_file(pack, *place)))
+            drive.folder.remove(pack);
 }
 
 }  // namespace asterias::engine::packs

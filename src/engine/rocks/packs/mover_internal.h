@@ -1,7 +1,7 @@
 // engine/rocks/packs/mover_internal.h: takes closed packs to the node's other disks, drains these
 // disks, and watches them (docs/internals/adr/0117-packs-on-several-disks.md).
-// 1. A copy is durable under its name before it becomes the pack's place. Only then does the
-//    source become surplus.
+// 1. A copy is read back and durable under its name before it becomes the pack's place. Only then
+//    does the source become surplus, and it stays if it may be the same file as that place.
 // 2. A disk, a stamp or the number of a pack is used outside the home only after the DiskRecord
 //    with it is durable. So no start overlooks a disk, or gives that number to another pack.
 // 3. The mover never decides that a pack is dead. It hands what it finds to the Collector.
@@ -40,6 +40,8 @@ private:
         Folder::Probe probe{};
         std::optional<std::string> error;
         std::vector<std::string> foreign;
+        bool is_new = false;       // it was listed after the start, and has had no folder since
+        bool is_accepted = false;  // it has PackRule::disk_mark
         bool is_readable = false, is_idle = false, has_ended = false;
         // Only the drive's thread uses these.
         Clock::time_point next_probe, next_listing, next_write;

@@ -105,12 +105,12 @@ bool Places::drop(uint64_t pack) {
 }
 
 // If the pack's place was lost meanwhile, the file stays for the next listing.
-std::vector<uint64_t> Places::take_surplus(Folder& folder) {
+std::map<uint64_t, Folder*> Places::take_surplus(Folder& folder) {
     const std::lock_guard lock(mutex_);
-    std::vector<uint64_t> packs;
+    std::map<uint64_t, Folder*> packs;
     std::erase_if(contents_[&folder].surplus, [&](uint64_t pack) {
         if (missing_.contains(pack) && !place_of(pack)) return false;
-        packs.push_back(pack);
+        packs[pack] = place_of(pack);
         return true;
     });
     return packs;

@@ -43,8 +43,8 @@ public:
     // Forgets a pack that has no live value. Returns true if the caller must delete it at home.
     bool drop(uint64_t pack);
     // Only the thread that puts packs into the folder may delete these, or else it could delete a
-    // file that has become a place again.
-    std::vector<uint64_t> take_surplus(Folder& folder);
+    // file that has become a place again. Each pack comes with its place, or null if it is dead.
+    std::map<uint64_t, Folder*> take_surplus(Folder& folder);
 
     // Records that live values reach up to `bytes`, which no known file of the pack has.
     void miss(uint64_t pack, uint64_t bytes);

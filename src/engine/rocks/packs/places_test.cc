@@ -10,7 +10,7 @@
 namespace asterias::engine::packs::places_test {
 namespace {
 
-using Numbers = std::vector<uint64_t>;
+using Surplus = std::map<uint64_t, Folder*>;
 
 TEST(PackPlaces, TheSourceOfAMoveIsKeptIfItsTargetIsLost) {
     Places places("/home", nullptr, 1);
@@ -19,13 +19,13 @@ TEST(PackPlaces, TheSourceOfAMoveIsKeptIfItsTargetIsLost) {
     places.put(1, to, 100);
     places.lose(to, {1});
     EXPECT_TRUE(places.is_missing({1, 0, 1}));
-    EXPECT_EQ(places.take_surplus(from), Numbers());
+    EXPECT_EQ(places.take_surplus(from), Surplus());
 
     places.offer(1, from, 100);
     places.offer(1, to, 100);
     EXPECT_FALSE(places.is_incomplete());
-    EXPECT_EQ(places.take_surplus(from), Numbers());
-    EXPECT_EQ(places.take_surplus(to), Numbers{1});
+    EXPECT_EQ(places.take_surplus(from), Surplus());
+    EXPECT_EQ(places.take_surplus(to), (Surplus{{1, &from}}));
 }
 
 TEST(PackPlaces, AWholeCopyReplacesATornOne) {
@@ -36,7 +36,7 @@ TEST(PackPlaces, AWholeCopyReplacesATornOne) {
     EXPECT_TRUE(places.is_missing({1, 50, 50}));
     places.offer(1, places.folder_at("/a"), 100);
     EXPECT_FALSE(places.is_missing({1, 50, 50}));
-    EXPECT_EQ(places.take_surplus(places.home), Numbers{1});
+    EXPECT_EQ(places.take_surplus(places.home), (Surplus{{1, &places.folder_at("/a")}}));
 }
 
 TEST(PackPlaces, ACopyHasTheBytesAndTheHolesOfItsSource) {
@@ -60,6 +60,12 @@ TEST(PackPlaces, ACopyHasTheBytesAndTheHolesOfItsSource) {
     ASSERT_EQ(::stat(disk.path_of(1).c_str(), &about), 0);
     EXPECT_LT(static_cast<size_t>(about.st_blocks) * 512, 2 * kPart);
     EXPECT_EQ(disk.copy_from(places.home, 2, false).error().code, Errc::Corrupt);
+
+    Folder& alias = places.folder_at(directory + "/./disk");
+    EXPECT_TRUE(places.home.has_own_file(1, disk));
+    EXPECT_FALSE(alias.has_own_file(1, disk));
+    disk.remove(1);
+    EXPECT_FALSE(places.home.has_own_file(1, disk));
     std::filesystem::remove_all(directory);
 }
 
