@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "service/cluster/health/modes.h"
+#include "service/cluster/repair/ring_check.h"
 
 namespace asterias::node {
 namespace {
@@ -100,6 +101,8 @@ port::Task<Verifier::Verified> Verifier::verify(GroupId group, ComparePlan plan,
         if (group == kSystemGroup) own_doubt_.reset();
         if (const Feature* feature = access_.features().of(name); feature && feature->verify)
             out.report = co_await check_content(*feature, group, plan, out.report);
+        else if (ring_keyspace_of(*access_.catalogue(), group))
+            out.report = co_await verify_ring(access_, comparer_, group, plan.pace);
         else
             co_await clear_doubt(group);
     }
@@ -219,13 +222,6 @@ Result<admin::Verification> Verifier::start(VerifyOrder order) {
     TRY(check_repairable(*known));
     std::vector<GroupId> groups = groups_of(*known);
     if (!order.keyspace.empty()) groups = {TRY(access_.group_named(order.keyspace))};
-    std::erase_if(groups, [&known](GroupId group) { return ring_keyspace_of(*known, group); });
-    if (groups.empty())
-        return fail(Errc::InvalidArgument,
-                    "keyspace " + order.keyspace +
-                        " has the mode ap, whose replicas compare and repair each other all the "
-                        "time. Run asterias keyspace describe " +
-                        order.keyspace);
     size_t running = 0;
     for (const auto& run : runs_) {
         if (run->running && !run->cancelled && run->order == order) return report_of(*run);
