@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/store/view.h"
 #include "port/co_try.h"
 
 namespace asterias::replica {
@@ -15,13 +16,21 @@ constexpr size_t kServedQuestionsMax = 32;
 constexpr Duration kConnectTime = seconds(1), kExchangeLook = milliseconds(20);
 constexpr Duration kStoreAgain = milliseconds(100);
 
-Result<PeerAnswer> answer_values(port::ValueStore& store, const PeerQuestion& question) {
+// With `names_others`, a value that is gone is answered by the name of the one that its key has here.
+Result<PeerAnswer> answer_values(port::ValueStore& store, const PeerQuestion& question,
+                                 bool names_others) {
     port::NamedRows rows = TRY(decode_rows(question.names));
     size_t bytes = 0;
     for (port::NamedRow& row : rows) {
         if (bytes >= kAskedBytesMax) return fail(Errc::Limit, "too many values were asked for");
         bytes += port::bytes_named_by(row.value);
         row = TRY(store.read(row));
+        if (row.form != RowForm::Gone || !names_others) continue;
+        const port::NamedPage here =
+            TRY(store.view()->list({row.key, kv::next_key(row.key)}, {.entries = 1}));
+        for (const port::NamedRow& own : here.rows)
+            if (own.form != RowForm::Plain && own.value != row.value)
+                row = {own.key, own.value, RowForm::Named};
     }
     return PeerAnswer{.kind = PeerAnswer::Kind::Rows, .rows = encode_rows(rows)};
 }
@@ -78,7 +87,7 @@ port::Task<> ValueExchange::serve(NodeId to, SnapshotMessage message,
     ++serving_;
     if (view || (store && wants_values && message.id == 0)) {
         auto work = [=, id = message.id, limit = page_limit(group_.parts)] {
-            return wants_values ? answer_values(*store, question)
+            return wants_values ? answer_values(*store, question, id == 0)
                                 : answer_rows(*view, id, question, limit);
         };
         answer = co_await in_engine_thread<PeerAnswer>(group_.parts, std::move(work));
@@ -176,6 +185,7 @@ port::Task<Result<void>> ValueExchange::fetch_batch(const Order& order, port::Na
                                                     Outcome& outcome) {
     for (port::NamedRow& name : names)
         name.form = RowForm::Damaged;
+    std::map<Bytes, size_t> other_names;  // how many peers have another value at a key
     for (size_t i = 0; i < order.peers.size() && !names.empty(); ++i) {
         if (group_.scope.stop_requested() || (order.snapshot && order.snapshot->dropped))
             co_return fail(Errc::Cancelled, "the transfer was given up");
@@ -188,6 +198,8 @@ port::Task<Result<void>> ValueExchange::fetch_batch(const Order& order, port::Na
         port::NamedRows rest;
         for (size_t k = 0; k < names.size(); ++k) {
             const RowForm form = rows[k].form;
+            if (form == RowForm::Named && rows[k].key == names[k].key)
+                outcome.is_contradicted |= ++other_names[names[k].key] == order.peers.size();
             if (form == RowForm::Plain &&
                 port::fingerprint_of(rows[k].value.view()) == names[k].value) {
                 values.push_back({names[k].key, std::move(rows[k].value)});

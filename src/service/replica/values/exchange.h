@@ -55,6 +55,7 @@ public:
         ReplicaId giver{};          // the last peer that gave a value
         // Set if a value was not stored, or a snapshot's sender gave no answer (Timeout).
         std::optional<Error> error{};
+        bool is_contradicted = false;  // for some key, all peers have a value with another name
     };
     port::Task<Outcome> fetch(Order order);
     // Waits until the snapshot's rate allows `bytes` more. `snapshot` outlives the task.

@@ -84,7 +84,14 @@ port::Task<> ValueMender::mend_one(port::NamedRow name, port::OneShot<Mending::K
     using enum Mending::Kind;
     group_.wake();
     const port::NamedRows names{name};
-    const auto outcome = co_await mend_all(names, kReaderPatience);
+    auto outcome = co_await mend_all(names, kReaderPatience);
+    // If the value was replaced, this replica or its peers apply that soon. If the contradiction
+    // stays, the name itself is damaged here, and no peer can ever give such a value.
+    if (outcome.is_contradicted) {
+        co_await port::sleep(group_.parts.shard, kReaderPatience);
+        outcome = co_await mend_all(names, kReaderPatience);
+        if (outcome.is_contradicted) co_return done->set(Impossible);
+    }
     done->set(outcome.fetched > 0 ? Mended : outcome.lost.empty() ? Unknown : Lost);
 }
 

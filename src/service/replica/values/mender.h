@@ -14,10 +14,11 @@ namespace asterias::replica {
 
 struct Mending {
     enum class Kind : uint8_t {
-        Mended,      // read again
-        Unknown,     // a replica that may have the value did not give it
-        Lost,        // the value is damaged on all replicas
-        Impossible,  // the error is about no single value, or the cluster has older nodes
+        Mended,   // read again
+        Unknown,  // a replica that may have the value did not give it
+        Lost,     // the value is damaged on all replicas
+        // The error is about no single value, the value's name is wrong, or there are older nodes.
+        Impossible,
     };
     Kind kind = Kind::Unknown;
     Bytes key{};
