@@ -17,6 +17,7 @@
 #include "facet/ap/key.h"
 #include "service/backup/service.h"
 #include "service/cluster/membership/replica_change.h"
+#include "service/cluster/repair/second_opinion.h"
 #include "service/replica/apply/state.h"
 #include "service/site/driver.h"
 #include "sim/world/files/fragment_audit.h"
@@ -191,6 +192,8 @@ void RaftProcess::open_door(size_t i) {
     about.feed = &member.feed().channel();
     about.names = &node_->names(ShardId(i));
     about.fragments = &node_->fragments();
+    about.confirm = std::bind_front(node::confirm_call, std::ref(node_->cluster().access()),
+                                    std::ref(member.shard()));
     gateways_[i] = std::make_unique<edge::Gateway>(member.shard(), node_->strategy(ShardId(i)),
                                                    std::move(about), options, registry_, log_);
     // A door that no client uses takes any free port, or stays closed.

@@ -21,6 +21,7 @@
 #include "runtime/epoll/system.h"
 #include "runtime/sandbox/launcher.h"
 #include "service/cluster/health/limits.h"
+#include "service/cluster/repair/second_opinion.h"
 #include "service/cluster/services.h"
 #include "service/node/shard/node_shard.h"
 #include "service/site/driver.h"
@@ -313,6 +314,8 @@ edge::About Gateways::about(ShardId shard) {
     about.feed = &member.feed().channel();
     about.names = &node.names(shard);
     about.fragments = &node.fragments();
+    about.confirm = std::bind_front(node::confirm_call, std::ref(node.cluster().access()),
+                                    std::ref(member.shard()));
     // A node of the first release cannot read a command with a trace.
     about.carries_traces = [&member] {
         return member.known_catalogue()->level >= kv::Level::Collections;

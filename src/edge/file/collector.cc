@@ -143,7 +143,21 @@ std::optional<file::Failure> failure_of_transaction(const kv::Reply& reply) {
 
 static_assert(file::kGarbagePage <= chunk::kDroppedMax);
 
-// Deletes the chunks of the oldest garbage blobs in their groups, then forgets the emptied blobs.
+// Returns true if a replica with the state `later` would allow each Drop that follows from `first`.
+bool allows_drops(const file::PendingWork& first, const file::PendingWork& later) {
+    const auto is_same = [&](const file::Garbage& a, const file::Garbage& b) {
+        const kv::GroupRange own = first.striping.groups_of(a.extent.blob),
+                             other = later.striping.groups_of(a.extent.blob);
+        return a.number == b.number && a.extent.blob == b.extent.blob &&
+               a.extent.bytes == b.extent.bytes && own.first == other.first &&
+               own.count == other.count;
+    };
+    return first.horizon <= later.horizon &&
+           std::ranges::mismatch(first.garbage, later.garbage, is_same).in1 == first.garbage.end();
+}
+
+// Deletes the chunks of the oldest garbage blobs in their groups, then forgets the emptied blobs. A
+// Drop reaches all replicas of a chunk, so a second replica of @files must have the same garbage.
 class Sweep final : public CollectorTask {
 public:
     explicit Sweep(edge::Context& gateway)
@@ -173,6 +187,21 @@ private:
 
     void work(file::PendingWork pending_work) override {
         if (pending_work.garbage.empty()) return end_round(Next::Rest);
+        if (!gateway_.about.confirm) return drop(std::move(pending_work));
+        auto agrees = [first = pending_work](const kv::Reply& reply) {
+            const auto later = file::read<file::PendingWork>(reply);
+            return later && allows_drops(first, *later);
+        };
+        gateway_.about.confirm(file::command_of(question()), std::move(agrees),
+                               [self = sweep_anchor_.weak(),
+                                own = std::move(pending_work)](Result<void> confirmed) mutable {
+                                   if (!self.get()) return;
+                                   confirmed ? self.get()->drop(std::move(own))
+                                             : self.get()->end_round(Next::Pause);
+                               });
+    }
+
+    void drop(file::PendingWork pending_work) {
         const auto groups = by_group(pending_work);
         garbage_ = std::move(pending_work.garbage);
         is_left_.assign(garbage_.size(), false);
@@ -180,10 +209,10 @@ private:
         owed_ = groups.size();
         if (groups.empty()) return forget_emptied();
         for (const auto& [group, places] : groups) {
-            chunk::Drop drop{.horizon = pending_work.horizon};
+            chunk::Drop call{.horizon = pending_work.horizon};
             for (const size_t i : places)
-                drop.blobs.push_back(garbage_[i].extent.blob);
-            send(chunk::drop(group, drop),
+                call.blobs.push_back(garbage_[i].extent.blob);
+            send(chunk::drop(group, call),
                  [this, own = places](const kv::Reply& reply) { on_dropped(own, reply); });
         }
     }
@@ -214,6 +243,7 @@ private:
     size_t owed_ = 0;
     bool has_failed_ = false;
     Counter& collected_;
+    edge::Anchor<Sweep> sweep_anchor_{*this};
 };
 
 // Sets the pace at which the store applies lifecycle rules: one step a round.

@@ -128,6 +128,10 @@ struct About {
     feed::Channel* feed = nullptr;             // of this shard; null: no changes are reported
     names::View* names = nullptr;              // of this shard; null: there are no services
     execute::Fragments* fragments = nullptr;   // if null, all chunks pass through the log
+    // As node::confirm_call(), for this shard. If this is empty, the leader's word is enough.
+    std::function<void(kv::Command call, std::function<bool(const kv::Reply&)> agrees,
+                       std::move_only_function<void(Result<void>)> done)>
+        confirm;
     // The place of a cursor that another gateway gave, wherever that is. `found` is called once, on
     // this shard, never inside. Errors: NotFound (it is lost), Unavailable. Empty: nobody knows.
     using Found = std::move_only_function<void(Result<Cursors::Place>)>;

@@ -13,6 +13,7 @@
 #include "core/trust/trust.h"
 #include "service/backup/maker.h"
 #include "service/backup/shipper.h"
+#include "service/cluster/repair/second_opinion.h"
 #include "service/node/shard/node_shard.h"
 
 namespace asterias::backup {
@@ -60,8 +61,22 @@ port::Task<Result<std::set<uint64_t>>> timelines_ended_by(Shift& shift, int64_t 
     co_return ended;
 }
 
+// The record of the progress and the schedule come from one replica. So the store itself must show
+// that the backup is old enough, and a second replica that the retention period is no longer.
+port::Task<Result<>> confirm_expiry(Shift& shift, int64_t finished_ms, int64_t now_ms) {
+    const int64_t keep_ms = shift.schedule.keep_ms;
+    if (finished_ms > now_ms - keep_ms)
+        co_return fail(Errc::Conflict, "a backup is younger than the record of the progress says");
+    const kv::Command read{.op = kv::Op::Get, .keys = {Bytes::literal(catalogue::kRecordKey)}};
+    const node::Agrees agrees = [keep_ms](const kv::Reply& reply) {
+        const auto stored = catalogue::decode_catalogue(reply.text);
+        return stored && schedule_of(*stored).value_or(Schedule()).keep_ms <= keep_ms;
+    };
+    co_return co_await node::confirm_by_two(shift.access, kSystemGroup, read, agrees);
+}
+
 // Descriptions go first, so that a reader never finds a backup whose files are being deleted.
-port::Task<Result<>> prune(Shift& shift, uint64_t kept_id) {
+port::Task<Result<>> prune(Shift& shift, uint64_t kept_id, int64_t now_ms) {
     Progress& progress = shift.progress;
     if (!co_await shift.save()) co_return Result<>{};
     CO_TRY(co_await shift.check_history());
@@ -78,6 +93,7 @@ port::Task<Result<>> prune(Shift& shift, uint64_t kept_id) {
         co_return Result<>{};
     }
     if (!kept) co_return std::unexpected(kept.error());
+    CO_TRY(co_await confirm_expiry(shift, kept->finished_ms, now_ms));
     const auto ended = CO_TRY(co_await timelines_ended_by(shift, kept->finished_ms));
     std::set<std::pair<uint64_t, uint64_t>> used;
     for (const Base& base : kept->bases)
@@ -159,7 +175,8 @@ port::Task<> run_pruner(Shift& shift, const Shipper& shipper) {
         if (!moment || !shift.progress.last_good() || shift.access.now() < due) continue;
         const uint64_t kept_id = shift.progress.expire(shift.schedule, moment->label_ms);
         Result<> done;
-        if (kept_id > shift.progress.pruned) done = co_await prune(shift, kept_id);
+        if (kept_id > shift.progress.pruned)
+            done = co_await prune(shift, kept_id, moment->label_ms);
         if (done) {
             backoff.reset();
         } else {

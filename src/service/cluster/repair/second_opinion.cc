@@ -114,6 +114,14 @@ port::Task<Result<kv::Reply>> ask_member(ClusterAccess& access, NodeId node, Byt
     co_return reply;
 }
 
+port::Task<> confirm_for(ClusterAccess& access, ShardId asker, kv::Command call, Agrees agrees,
+                         std::move_only_function<void(Result<void>)> done) {
+    Result<void> result = fail(Errc::Unavailable, "the keyspace is gone, or this node is stopping");
+    if (const GroupId group = access.closing() ? GroupId() : access.group_of(call.facet))
+        result = co_await confirm_by_two(access, group, std::move(call), std::move(agrees));
+    access.shard().submit(asker, [result, then = std::move(done)]() mutable { then(result); });
+}
+
 // Compares one suspected group at a time.
 class Suspects {
 public:
@@ -188,6 +196,30 @@ port::Task<Result<std::optional<kv::Reply>>> ask_second_replica(ClusterAccess& a
                    reply.error().context;
     }
     co_return fail(Errc::Unavailable, trouble + reasons);
+}
+
+port::Task<Result<void>> confirm_by_two(ClusterAccess& access, GroupId group, kv::Command read,
+                                        Agrees agrees) {
+    if (access.catalogue()->level < kv::Level::Inventories) co_return Result<void>();
+    const auto first = co_await access.ask(group, read);
+    if (!first) co_return fail(Errc::Unavailable, "this node is stopping");
+    if (first->reply.kind == kv::Reply::Kind::Error)
+        co_return fail(Errc::Unavailable, first->reply.text.str());
+    const auto second = CO_TRY(co_await ask_second_replica(access, group, read, first->evidence));
+    if (agrees(first->reply) && (!second || agrees(*second))) co_return Result<void>();
+    suspect_replicas(access, group);
+    co_return fail(Errc::Conflict, "the replicas of keyspace " +
+                                       keyspace_name(*access.catalogue(), group) +
+                                       " disagree, and are being compared");
+}
+
+void confirm_call(ClusterAccess& access, port::Shard& from, kv::Command call, Agrees agrees,
+                  std::move_only_function<void(Result<void>)> done) {
+    from.submit(ShardId(0), [&access, asker = from.id(), own = std::move(call),
+                             test = std::move(agrees), then = std::move(done)]() mutable {
+        access.scope().spawn("node.confirm", confirm_for(access, asker, std::move(own),
+                                                         std::move(test), std::move(then)));
+    });
 }
 
 void suspect_replicas(ClusterAccess& access, GroupId group) {
