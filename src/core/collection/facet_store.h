@@ -3,6 +3,8 @@
 // 1. Every key here is an element's own key, without the prefix of the collection.
 // 2. The first write creates the collection. A command that has written ends with store_head().
 // 3. Writes count as work, so a command with many of them leaves the event loop.
+// 4. A facet whose rows decide what is deleted gives them a checksum, which its code does not see
+//    (docs/internals/formats/record.md). A wrong one, or a wrong ID in the head, throws DamagedRow.
 // Threading: it lives for one evaluation.
 #pragma once
 
@@ -15,8 +17,10 @@ namespace asterias::kv {
 
 class FacetStore {
 public:
+    // Says which rows have a checksum. Their values are encoded structs. The head has the key "".
+    using HasChecksum = bool (*)(std::string_view key);
     // The collection is at keys[0] of the run.
-    explicit FacetStore(Run& run);
+    explicit FacetStore(Run& run, HasChecksum has_checksum = nullptr);
 
     Run& run() const { return run_; }
     // Announces work equal to reading `bytes` bytes. The command may then run off the event loop.
@@ -61,8 +65,13 @@ protected:
 
 private:
     void make();
+    void confirm_id();
+    Bytes checked(std::string_view key, Bytes stored) const;
+    Bytes with_checksum(std::string_view key, Bytes value) const;
 
     Run& run_;
+    const HasChecksum has_checksum_;
+    bool is_id_confirmed_ = false;
     std::optional<Collection> collection_;  // always set
     Bytes prefix_;
     size_t writes_ = 0, written_bytes_ = 0;

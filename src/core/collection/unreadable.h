@@ -3,8 +3,16 @@
 // value, and evaluates the command again if one has it.
 #pragma once
 
+#include <exception>
+
 namespace asterias::kv {
 
 struct UnreadableValue {};
+
+// A facet throws this for a row that the engine has read, and that cannot be right. The command
+// then fails, and the replica counts as damaged.
+struct DamagedRow : std::exception {
+    const char* what() const noexcept override { return "a stored row is damaged"; }
+};
 
 }  // namespace asterias::kv

@@ -58,6 +58,7 @@ uint64_t number_at(std::string_view bytes, size_t at) {
 }
 
 int possible_flags(Type type) {
+    if (type == Type::Internal) return 0;  // a deadline would delete all the data of a facet
     return kHasExpiry | (type == Type::String ? kInPieces : 0) |
            (row_of(type).is_due ? kHasFieldsDue : 0);
 }

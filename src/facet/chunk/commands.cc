@@ -13,7 +13,8 @@ using kv::key_of, kv::Reply;
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run)
-        : FacetStore(run), head(members::decode<Usage>(stored_head()).value()) {}
+        : FacetStore(run, [](std::string_view key) { return key.empty(); }),
+          head(members::decode<Usage>(stored_head()).value()) {}
 
     void finish() {
         if (is_changed) store_head(members::encode(head));

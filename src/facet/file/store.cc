@@ -1,10 +1,16 @@
 #include "facet/file/store.h"
 
 #include "base/mutant.h"
+#include "core/collection/unreadable.h"
 #include "core/store/lease.h"
 
 namespace asterias::file {
 namespace {
+
+// The messages of outboxes decide nothing.
+bool has_checksum(std::string_view key) {
+    return !key.starts_with(std::to_underlying(Table::Arrival));
+}
 
 void add_garbage(Store& store, const Extent& extent) {
     const Garbage garbage{store.new_id(), extent, store.now_ms()};
@@ -22,7 +28,8 @@ void close_blob(Store& store, uint64_t blob) {
 
 }  // namespace
 
-Store::Store(kv::Run& run) : FacetStore(run), head(members::decode<Head>(stored_head()).value()) {}
+Store::Store(kv::Run& run)
+    : FacetStore(run, has_checksum), head(members::decode<Head>(stored_head()).value()) {}
 
 void Store::finish() {
     buckets_.write_back(*this);
@@ -115,8 +122,9 @@ FileOutcome<Nothing> seal(Store& store, const Extent& extent) {
 }
 
 void hold(Store& store, const Extent& extent) {
+    if (extent.blob == 0) return;
     auto record = held(store, extent.blob);
-    if (!record) return;
+    if (!record) throw kv::DamagedRow();  // an uncounted copy would lose its chunks
     ++record->holders;
     store.put_as(key_of(Table::Held, extent.blob), *record);
 }

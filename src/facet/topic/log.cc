@@ -1,5 +1,6 @@
 #include "facet/topic/log.h"
 
+#include "core/collection/unreadable.h"
 #include "core/store/lease.h"
 
 namespace asterias::topic {
@@ -82,6 +83,8 @@ Bytes Log::batch(const Entry& entry) const {
 // The decompressed size is unknown, so a compressed batch is always read off the shard's thread.
 Bytes Log::batch_to_open(const Entry& entry) const {
     const Bytes stored = batch(entry);
+    // Compaction would act on a wrong key, and give the wrong bytes a right checksum.
+    if (!records::is_intact(stored.view())) throw kv::DamagedRow();
     const bool is_plain = records::read_head(stored.view()).value().codec == records::Codec::None;
     store_.expect(is_plain ? entry.bytes + 64 * static_cast<uint64_t>(entry.count)
                            : records::kInflatedBytesMax);

@@ -7,6 +7,7 @@ namespace asterias::topic {
 namespace {
 
 constexpr int64_t kOffsetsPerMs = 1000;
+constexpr size_t kPartAt = 1 + 8 + 2;  // after the table, the topic ID and the partition
 
 kv::Item with_jump(kv::Item item, int64_t now_ms) {
     auto record = kv::decode_record(item.value);
@@ -23,7 +24,6 @@ kv::Item with_jump(kv::Item item, int64_t now_ms) {
 }
 
 kv::Item with_fenced_transaction(kv::Item item) {
-    constexpr size_t kPartAt = 1 + 8 + 2;  // after the table, the topic ID and the partition
     const std::string_view key = item.key.view();
     if (key.size() <= kPartAt || key[0] != std::to_underlying(Table::Small) ||
         key[kPartAt] != std::to_underlying(Part::Producer))
@@ -42,6 +42,14 @@ kv::Item restored(kv::Item item, int64_t now_ms) {
     const bool is_head = item.space == kv::Space::Data && item.key.size() >= 2 &&
                          item.database() != kv::kLeaseDatabase;
     return is_head ? with_jump(std::move(item), now_ms) : item;
+}
+
+bool steers_deletions(std::string_view key) {
+    if (key.empty() || key[0] == std::to_underlying(Table::Name)) return true;
+    if (key[0] != std::to_underlying(Table::Small) || key.size() <= kPartAt) return false;
+    const auto part = static_cast<Part>(key[kPartAt]);
+    return part == Part::Head || part == Part::Entry || part == Part::Segment ||
+           part == Part::Key || part == Part::Unread;
 }
 
 void follow_recoveries(StoreHead& head, kv::Revision stored, kv::Revision now) {

@@ -28,12 +28,16 @@ kv::Item restored(kv::Item item, int64_t now_ms);
 // `stored` is the version of the record that holds `head`, and `now` is the command's revision.
 void follow_recoveries(StoreHead& head, kv::Revision stored, kv::Revision now);
 
+// Returns true for the rows by which retention and compaction decide. These have a checksum.
+bool steers_deletions(std::string_view key);
+
 // Access to the stored topic list, or to a log group, during one command. The keys are described in
 // records.h, and omit the prefix of the collection.
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run)
-        : FacetStore(run), head(members::decode<StoreHead>(stored_head()).value()) {
+        : FacetStore(run, steers_deletions),
+          head(members::decode<StoreHead>(stored_head()).value()) {
         if (exists()) follow_recoveries(head, run.stored(0)->version, run.context.revision);
     }
     // Call this after the last change. It writes the head only if the command wrote anything.

@@ -453,6 +453,12 @@ Bytes build_copy(std::span<const Record> records, Codec codec) {
     return assemble(head, compress(codec, all.take()).view());
 }
 
+bool is_intact(std::string_view bytes) {
+    const auto head = read_head(bytes);
+    return head && head->bytes == bytes.size() &&
+           crc32c(bytes.substr(kAttributesAt)) == field_at<uint32_t>(bytes, kChecksumAt);
+}
+
 Result<size_t> validate_copy(const Bytes& batch) {
     if (batch.size() > kBatchBytesMax)
         return fail(Errc::Limit, "the batch is too large (topic-batch-bytes-max)");

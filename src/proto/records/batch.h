@@ -63,6 +63,8 @@ struct Record {
 // Reads the header of the first batch in `bytes`, without verifying the checksum.
 // Errors: Corrupt if the batch is incomplete; Unsupported for another format or an unknown codec.
 Result<Head> read_head(std::string_view bytes);
+// Returns true if `bytes` is one whole batch with the right checksum.
+bool is_intact(std::string_view bytes);
 // Splits `bytes` into slices of one batch each, and ignores an incomplete batch at the end.
 std::vector<Bytes> split(const Bytes& bytes);
 

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "core/catalogue/catalogue.h"
 #include "service/replica/apply/state.h"
+#include "service/replica/cleanup/garbage_collector.h"
 
 namespace asterias::replica {
 namespace {
@@ -34,7 +35,8 @@ public:
         if (!kv::is_element(key.view()) || key.size() < kv::kElementPrefixBytes) return false;
         if (prefix_.empty() || !key.view().starts_with(prefix_.view())) {
             prefix_ = Bytes::copy(key.view().substr(0, kv::kElementPrefixBytes));
-            lost_ = !TRY(is_named());
+            lost_ = !TRY(is_named(view_, keyspace_, kv::database_of(prefix_),
+                                  prefix_.view().substr(kv::kDataPrefixBytes)));
         }
         return lost_;
     }
@@ -42,16 +44,6 @@ public:
     Bytes behind() const { return kv::after_prefix(prefix_); }
 
 private:
-    Result<bool> is_named() {
-        const std::string_view id = prefix_.view().substr(kv::kDataPrefixBytes);
-        const auto root =
-            TRY(view_.get(kv::element_prefix(kv::Space::Elements, prefix_, id).view()));
-        if (!root || root->empty()) return false;
-        const auto record = TRY(view_.get(
-            kv::data_key(keyspace_, kv::database_of(prefix_), root->view().substr(1)).view()));
-        return record && kv::collection_of(record->view()) == id;
-    }
-
     port::EngineSnapshot& view_;
     const KeyspaceId keyspace_;
     Bytes prefix_;

@@ -34,8 +34,12 @@ struct Garbage {
             const auto database =
                 static_cast<uint16_t>(key[kDatabaseAt] << 8 | key[kDatabaseAt + 1]);
             const Bytes place = kv::database_prefix(keyspace, database);
+            const std::string_view id = key.view().substr(kIdAt);
+            // A wrong ID in the record of a deleted key may be that of another collection.
+            const bool is_live = TRY(is_named(view, keyspace, database, id));
             for (const auto space : {kv::Space::Counts, kv::Space::Elements, kv::Space::Order}) {
-                const Bytes prefix = kv::element_prefix(space, place, key.view().substr(kIdAt));
+                if (is_live) break;
+                const Bytes prefix = kv::element_prefix(space, place, id);
                 const Bytes first = std::max(prefix, key_behind(deleted));
                 const Bytes end = kv::after_prefix(prefix);
                 if (first >= end) continue;
@@ -91,6 +95,16 @@ struct Orphans {
 };
 
 }  // namespace
+
+Result<bool> is_named(port::EngineSnapshot& view, KeyspaceId keyspace, uint16_t database,
+                      std::string_view id) {
+    const Bytes place = kv::database_prefix(keyspace, database);
+    const auto root = TRY(view.get(kv::element_prefix(kv::Space::Elements, place, id).view()));
+    if (!root || root->empty()) return false;
+    const auto record =
+        TRY(view.get(kv::data_key(keyspace, database, root->view().substr(1)).view()));
+    return record && kv::collection_of(record->view()) == id;
+}
 
 port::Task<> GarbageCollector::run(const port::Scope& scope,
                                    std::function<void(const Error&)> damaged) {

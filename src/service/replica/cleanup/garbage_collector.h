@@ -18,6 +18,10 @@
 
 namespace asterias::replica {
 
+// Returns true if a key holds the collection with this ID.
+Result<bool> is_named(port::EngineSnapshot& view, KeyspaceId keyspace, uint16_t database,
+                      std::string_view id);
+
 class GarbageCollector {
 public:
     // What is passed by reference outlives this.

@@ -504,7 +504,7 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
     if (!lookups_.look_up(command, round)) return Step::GoesOn;
     const auto& found = lookups_.head().found;
     LogIndex depends_on = stands_on(gateway, false);
-    if (!lookups_.decode_records()) return Step::GoesOn;
+    if (!lookups_.decode_records(command, round.now_ms)) return Step::GoesOn;
     const std::vector<const kv::Record*>& pointers = lookups_.head().pointers;
     std::optional<kv::Reply> answered;
     if (!command.request.client.empty() && found.back().value) {
@@ -543,6 +543,8 @@ Evaluator::Step Evaluator::evaluate_found(Incoming& request, LogIndex depends_on
     const std::vector<const kv::Record*>& records = lookups_.head().pointers;
     try {
         kv::Evaluation evaluation = evaluate_head(request, records, round, depends_on);
+        if (lookups_.head().has_doubtful_deadline && streak_.taken() == 0) [[unlikely]]
+            evaluation = {std::move(evaluation.reply), {}};
         complete(request, records, evaluation, round);
         if (streak_.taken() == 0 || evaluation.reply.kind != kv::Reply::Kind::Error) {
             const Step step =
@@ -637,7 +639,10 @@ kv::Context Evaluator::context_of(const Incoming& request, const Round& round) c
     };
     const Scripting::OnLoop scripts(scripting_, command, bounds(), round.work);
     context.scripts = scripts.host();
-    kv::Evaluation evaluation = evaluate_trapped(std::cref(evaluate), context.level);
+    bool is_damaged = false;
+    kv::Evaluation evaluation = evaluate_trapped(std::cref(evaluate), context.level, is_damaged);
+    if (is_damaged) [[unlikely]]
+        note_damaged_row(group_);
     round.work += evaluation.work + view.work() + facet_work(records, evaluation);
     stands_on = std::max(stands_on, view.stands_on());
     return evaluation;

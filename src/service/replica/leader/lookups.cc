@@ -2,6 +2,7 @@
 // memory, or its disk.
 #include "service/replica/leader/lookups.h"
 
+#include "core/store/indexes/deadlines.h"
 #include "facet/all/evaluate.h"
 #include "service/replica/leader/views.h"
 
@@ -256,7 +257,28 @@ port::Task<> Lookups::fetch_task(Bytes key, uint64_t generation) {
     group_.wake();
 }
 
-bool Lookups::decode_records() {
+// A read deletes the expired keys and fields that it finds, and a flipped bit can make any key look
+// expired. So the index by deadline must have the same time. Returns false while that is fetched.
+bool Lookups::confirm_deadline(size_t i) {
+    if (overlay_.is_unwritten(head_.keys[i])) return true;
+    const Bytes entry = kv::deadline_key(group_.id(), kv::due_of(head_.records[i]), head_.keys[i]);
+    bool is_indexed = false;
+    if (const auto fetched = head_.fetched.find(entry); fetched != head_.fetched.end()) {
+        is_indexed = fetched->second.has_value();
+    } else if (const auto got = group_.parts.engine.try_get(entry.view());
+               !std::holds_alternative<port::Absent>(got)) {
+        is_indexed = std::holds_alternative<Bytes>(got);
+        if (!is_indexed) {
+            ++fetching_;
+            group_.scope.spawn("replica.fetch", fetch_task(entry, fetch_generation_));
+            return false;
+        }
+    }
+    head_.has_doubtful_deadline |= !is_indexed;
+    return true;
+}
+
+bool Lookups::decode_records(const kv::Command& command, int64_t now_ms) {
     head_.records.clear();
     head_.pointers.clear();
     if (head_.records.capacity() < head_.keys.size())
@@ -272,7 +294,12 @@ bool Lookups::decode_records() {
             group_.stop("a stored record is damaged", record.error());
             return false;
         }
+        const bool is_due =
+            (record->expiry_ms || record->fields_due_ms) && kv::due_of(*record) <= now_ms;
         head_.pointers.push_back(&head_.records.emplace_back(std::move(*record)));
+        if (is_due && !command.is_write() && !command.is_step() && !confirm_deadline(i))
+            [[unlikely]]
+            return false;
     }
     return true;
 }
@@ -287,7 +314,7 @@ kv::Marks Lookups::marks_found() const {
 
 void Lookups::forget_head() {
     if (head_.size() > kKeptKeysMax) return void(head_ = {});
-    head_.begun = head_.too_long = false;
+    head_.begun = head_.too_long = head_.has_doubtful_deadline = false;
     head_.keys.clear();
     head_.other_keys.clear();
     head_.found.clear();

@@ -29,8 +29,9 @@ struct Head {
     std::vector<const kv::Record*> pointers;
     std::vector<size_t> fetched_next;  // of `found`: on their way from disk
     std::map<Bytes, std::optional<kv::Excerpt>> fetched;
-    size_t bytes = 0;       // of the reply
-    bool too_long = false;  // the values exceed kv::kReplyBytesMax: none was kept
+    size_t bytes = 0;                    // of the reply
+    bool too_long = false;               // the values exceed kv::kReplyBytesMax: none was kept
+    bool has_doubtful_deadline = false;  // the command is a read, and must delete nothing
 
     size_t size() const { return keys.size() + other_keys.size(); }
     const Bytes& key(size_t i) const {
@@ -55,8 +56,8 @@ public:
     // would. Returns false if the head has to be looked up and evaluated.
     bool plain_get(const Incoming& head, Round& round, PlainRead& read);
     const Head& head() const { return head_; }
-    // Requires: look_up() has returned true. False: a record is damaged, and the group stopped.
-    bool decode_records();
+    // Requires: look_up() has returned true. Returns false if more has to be fetched, or if a record is damaged and the group stopped.
+    bool decode_records(const kv::Command& command, int64_t now_ms);
     kv::Marks marks_found() const;  // requires a command with a fence
     bool is_fetching() const { return fetching_ > 0; }
     void look_ahead();
@@ -82,6 +83,7 @@ private:
     bool find_cached(const Bytes& key, Lookup& slot, Round& round);
     bool look_up_one(const kv::Command& command, size_t i, Round& round);
     void count_value(const kv::Command& command, size_t i);
+    bool confirm_deadline(size_t i);
     void fetch();
     port::Task<> warm(std::vector<Bytes> keys);
     port::Task<> fetch_task(Bytes key, uint64_t generation);

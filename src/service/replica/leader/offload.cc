@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "core/catalogue/restore.h"
+#include "core/collection/unreadable.h"
 #include "core/standby/group.h"
 #include "core/store/well_formed.h"
 #include "core/transaction/participant.h"
@@ -230,16 +231,27 @@ bool Scripting::has_timed_out() const {
     return timed_out_at_ && group_.now() - *timed_out_at_ < kTimeoutRemembered;
 }
 
-kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate, kv::Level level) {
+kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate, kv::Level level,
+                                bool& is_damaged) {
     try {
         const CheckTrap trap;
         kv::Evaluation evaluation = evaluate();
         if (const std::string_view flaw = kv::flaw_of(evaluation, level); !flaw.empty())
             evaluation = {kv::Reply::error(flaw), {}};
         return evaluation;
+    } catch (const kv::DamagedRow&) {
+        is_damaged = true;
+        return {
+            kv::Reply::error("TRYAGAIN nothing was done: a stored row is damaged on the leader. "
+                             "Run asterias why to see whether it is being repaired"),
+            {}};
     } catch (const std::exception& failed) {
         return {kv::internal_error(failed.what()), {}};
     }
+}
+
+void note_damaged_row(Group& group) {
+    group.note_damage("a command has failed", {Errc::Corrupt, kv::DamagedRow().what()});
 }
 
 kv::Evaluation evaluate_in_group(const kv::Command& command, const std::vector<Bytes>& keys,
@@ -268,7 +280,8 @@ Work::Work(kv::Command evaluated, const Head& head, std::vector<kv::Record> foun
       deletions(*of_round.deletions),
       frozen(freeze_for(*this, overlay, takes_long)),
       served(std::move(served_keys)),
-      is_long(takes_long || kv::uses_scripts(command)) {
+      is_long(takes_long || kv::uses_scripts(command)),
+      has_doubtful_deadline(head.has_doubtful_deadline) {
     for (size_t i = 0; i < records.size(); ++i)
         present.push_back(head.found[i].value.has_value());
 }
@@ -286,10 +299,11 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     try {
         evaluation = evaluate_trapped(
             [&] { return evaluate_in_group(command, keys, found, boundary, context); },
-            context.level);
+            context.level, has_damaged_row);
     } catch (const FrozenView::Damaged& damaged) {
         damage = damaged.error;
     }
+    if (has_doubtful_deadline) evaluation.writes.clear();
     unreadable = std::move(elements.unreadable);
     // It may run again.
     if (!unreadable.empty() || (scripts && !scripts->questions.open.empty())) return;
@@ -396,6 +410,7 @@ port::Task<> Offload::run(std::shared_ptr<Work> work, uint64_t read) {
     if (work->damage && !group_.stopped())
         group_.stop("the engine cannot read a collection", *work->damage);
     if (group_.stopped()) co_return;
+    if (work->has_damaged_row) note_damaged_row(group_);
     if (work->scripts) scripting_.take_back(*work->scripts, true);
     overlay_.adopt(std::exchange(work->frozen, {}));
     work->is_done = true;

@@ -193,8 +193,11 @@ private:
 
 // A failed CHECK or another exception ends the command, and not the node: evaluation has no side
 // effects, and a gateway would send the command on to the next leader. kv::MustWait passes.
-// The result is one that all nodes at `level` can decode.
-kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate, kv::Level level);
+// The result is one that all nodes at `level` can decode. A kv::DamagedRow also sets `is_damaged`.
+kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate, kv::Level level,
+                                bool& is_damaged);
+// The replica goes on serving its other rows until the repair replaces it.
+void note_damaged_row(Group& group);
 
 // Evaluates a command of any kind that needs nothing but these.
 kv::Evaluation evaluate_in_group(const kv::Command& command, const std::vector<Bytes>& keys,
@@ -221,10 +224,12 @@ struct Work {
     Overlay::Frozen frozen;
     ServedKeys served;
     const bool is_long;  // as in kv::MustWait, or it has a script, which may become long
+    const bool has_doubtful_deadline;         // as in Head
     std::unique_ptr<kv::ScriptHost> scripts;  // lent by Scripting
     std::shared_ptr<port::EngineSnapshot> view;
     kv::Evaluation evaluation;
     std::optional<Error> damage;
+    bool has_damaged_row = false;
     std::vector<Error> unreadable;       // single values, in the last run
     std::vector<std::string> asked_for;  // the errors of all runs, for which a repair was tried
     // Only the shard reads and writes these.

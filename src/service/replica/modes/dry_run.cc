@@ -19,8 +19,11 @@ Result<kv::Evaluation> dry_run(kv::View& view, const kv::Command& command, kv::C
         records[i] = TRY(kv::decode_record(*stored));
         found[i] = &records[i];
     }
-    return evaluate_trapped([&] { return kv::evaluate(command, keys, found, context); },
-                            context.level);
+    bool is_damaged = false;
+    kv::Evaluation evaluation = evaluate_trapped(
+        [&] { return kv::evaluate(command, keys, found, context); }, context.level, is_damaged);
+    if (is_damaged) return fail(Errc::Corrupt, "a stored row is damaged");
+    return evaluation;
 }
 
 Result<kv::Evaluation> dry_run(port::EngineSnapshot& engine, const kv::Command& command,

@@ -8,7 +8,7 @@
 namespace asterias::replica {
 
 // Sets the view of `context`, and passes on what the view throws. Errors: those of decode_record(),
-// and Limit (the records are too large for a reply).
+// Corrupt, and Limit (the records are too large for a reply).
 Result<kv::Evaluation> dry_run(kv::View& view, const kv::Command& command, kv::Context context);
 // The same on a thread of the engine. The errors of the engine are returned, too.
 Result<kv::Evaluation> dry_run(port::EngineSnapshot& engine, const kv::Command& command,
