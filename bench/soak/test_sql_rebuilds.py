@@ -2,6 +2,7 @@
 import contextlib
 import pathlib
 import signal
+from typing import Any
 
 import psycopg2
 import pytest
@@ -18,7 +19,7 @@ def folder_of(node: Node) -> pathlib.Path:
     return identity.parent
 
 
-def log_of(site: Site, node: Node) -> str:
+def log_of(site: Site, node: Any) -> str:
     return str(site.run("logs", f"sql/shop/{node.number}", code=None).stderr)
 
 

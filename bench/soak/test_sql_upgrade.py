@@ -5,7 +5,7 @@ import json
 import pytest
 from _cluster import ASTERIAS, Cluster, run
 from _secure import SecureCluster
-from _sql import PATIENCE, Ledger, Site, at
+from _sql import PATIENCE, Ledger, Site, ask, at
 from psycopg2.extensions import make_dsn
 
 
@@ -44,6 +44,27 @@ def test_upgrade(earlier_program: str) -> None:
             ledger.check(client)
     pause = ledger.pause_since(1)
     print(f"figure: {len(ledger.acknowledged)} commits of PostgreSQL, longest pause {pause:.1f} s")
+
+
+@pytest.mark.soak("upgrade")
+def test_slot(earlier_program: str) -> None:
+    """A server of the last release keeps its slot and its unlogged table, without `sql restart`."""
+    site = Site(Cluster(nodes=1))
+    (node,) = site.nodes
+    node.program = earlier_program
+    with site:
+        url = create_with(earlier_program, site)
+        admin = site.json("sql", "shell", "shop", "--superuser")["url"]
+        ask(admin, "select pg_create_physical_replication_slot('mine')")
+        ask(url, "create unlogged table fleeting as select 7")
+        assert node.terminate(PATIENCE) == 0
+        node.program = ASTERIAS
+        node.start()
+        site.cluster.wait_ready(PATIENCE)
+        site.whole()
+        site.run("sql", "backup", "shop")
+        assert ask(url, "select slot_name from pg_replication_slots") == ["mine"]
+        assert ask(url, "table fleeting") == [7]
 
 
 @pytest.mark.soak("upgrade")

@@ -17,6 +17,9 @@ KEPT = (
     *("listen_addresses", "port", "cluster_name", "data_directory", "config_file", "hba_file"),
     *("ident_file", "synchronous_standby_names", "shared_buffers", "archive_library"),
     *("restore_command", "primary_conninfo", "primary_slot_name", "hot_standby", "wal_log_hints"),
+    # Patroni would leave these out in silence.
+    *("recovery_min_apply_delay", "recovery_end_command", "archive_cleanup_command"),
+    "promote_trigger_file",
 )
 # Patroni would ignore a lower value.
 LEAST = {

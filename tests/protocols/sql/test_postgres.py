@@ -104,7 +104,8 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
         assert curl.returncode in (35, 52, 55, 56) and not curl.stdout
 
         wrong = "--parameter", "work_mem=much", "--parameter", "fsync=off", "--dry-run"
-        assert "for 2 reasons" in site.run("sql", "set", "shop", *wrong, code=REFUSED).stderr
+        wrong += "--parameter", "recovery_min_apply_delay=1h"
+        assert "for 3 reasons" in site.run("sql", "set", "shop", *wrong, code=REFUSED).stderr
         for verb, *more in ["restart"], ["drop"], ["restore", "--as", "older"]:
             assert site.json("sql", verb, "shop", *more, "--dry-run")["outcome"] == "planned"
         assert site.json("ps")["programs"][0]["copies"][0]["ports"] == program["copies"][0]["ports"]
