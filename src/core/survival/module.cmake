@@ -1,1 +1,1 @@
-module(COLD DEPS base wire wire/admin core/placement)
+module(WARM DEPS base wire wire/admin core/placement)

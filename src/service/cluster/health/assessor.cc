@@ -90,11 +90,11 @@ bool is_asked_for(const std::string& name, const std::string& keyspace) {
 
 // Returns the different sets of owners that the keys of a ring have.
 std::set<std::set<GroupId>> owner_sets(const ap::Placement& placement) {
-    std::set<ap::Copies> lists;
-    for (size_t segment = 0; segment < ap::kSegments; ++segment)
-        lists.insert(placement.owners(segment));
     std::set<std::set<GroupId>> sets;
-    for (const ap::Copies& owners : lists) {
+    const bool all_own_all = placement.present().size() <= placement.ring().owners;
+    for (size_t segment = 0; segment < (all_own_all ? 1 : ap::kSegments); ++segment) {
+        const ap::Copies& owners = placement.owners(segment);
+        if (segment > 0 && owners == placement.owners(segment - 1)) continue;
         std::set<GroupId> groups;
         for (const catalogue::RingCopy* owner : owners)
             groups.insert(owner->group());
@@ -124,6 +124,7 @@ class Assessor::Inquiry {
 public:
     CataloguePtr known;
     Statements statements;
+    survival::Picture keyspaces;  // as of the last look
 
     void take(CataloguePtr catalogue, Statements replies) {
         known = std::move(catalogue);
@@ -306,7 +307,7 @@ port::Task<> Assessor::inquire(Inquiry& inquiry, const Question& question, Group
         inquiry.take(access_.catalogue(), std::move(replies));
         if (!deadline) deadline = access_.now() + question.patience;
 
-        survival::Picture trial;
+        survival::Picture& trial = inquiry.keyspaces = {};
         bool may_improve =
             only ? inquiry.add_group(only, trial)
                  : inquiry.add_keyspaces(question.keyspace, access_.first().rings(), trial);
@@ -320,12 +321,11 @@ port::Task<> Assessor::inquire(Inquiry& inquiry, const Question& question, Group
 
 port::Task<survival::Picture> Assessor::picture_of(Inquiry& inquiry, const Question& question) {
     co_await inquire(inquiry, question, {});
-    survival::Picture picture;
+    survival::Picture picture = std::move(inquiry.keyspaces);
     for (const catalogue::Member& member : inquiry.known->nodes) {
         picture.nodes[member.node] = {member.region, member.zone};
         if (inquiry.statements.contains(member.node)) picture.answering.insert(member.node);
     }
-    inquiry.add_keyspaces(question.keyspace, access_.first().rings(), picture);
     // The features would wait for the missing leader, and the answer is unknown in any case.
     if (!survival::leader_among(inquiry.replicas_of(kSystemGroup))) {
         if (picture.unknown.empty())
