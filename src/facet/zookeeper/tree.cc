@@ -62,7 +62,7 @@ Tree::Tree(kv::Run& run) : FacetStore(run), head(members::decode<Head>(stored_he
         head.era = std::max(head.era, run.context.era);
         // A read cannot store the jump, but it must serve no earlier session.
         head.began = head.zxid + 1;
-        // A leader of version 0.4.0 would widen the tree, and an earlier backup would not show that.
+        // A leader of 0.4.0 would widen the tree, and an earlier backup would not show that.
         if (is_new && run.context.level < kv::Level::Inventories) head.zxid = kWideZxid;
         if (run.c.is_write()) head.jump(now_ms());
         if (run.c.is_write() && is_new) plant();

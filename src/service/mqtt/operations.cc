@@ -49,7 +49,8 @@ port::Task<Result<Findings>> find_mqtt_problems(ClusterAccess& access) {
             FindingCode::MqttSessionFull,
             "the MQTT session '" + without_controls(*survey.overflowing) +
                 "' was full, and has dropped messages (mqtt-waiting-max, mqtt-waiting-bytes-max)",
-            "Connect its client, or make it receive faster. If the client is gone for good, asterias mqtt delete ends the session, and deletes its waiting messages.");
+            "Connect its client, or make it receive faster. If the client is gone for good, "
+            "asterias mqtt delete ends the session, and deletes its waiting messages.");
     for (const admin::MqttSurvey::Feed& feed : survey.feeds)
         if (!feed.trouble.empty())
             found.all.emplace_back(

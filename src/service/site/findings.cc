@@ -117,7 +117,8 @@ std::vector<Finding> findings_of(const admin::Site& site) {
     else if (is_primary && site.peer->phase == word_of(Phase::Fenced))
         all.emplace_back(
             FindingCode::StandbyCopying, "the old primary does not follow this site yet",
-            "It may have writes that this site lacks. Save what you need from it, and then run asterias site follow --discard there");
+            "It may have writes that this site lacks. Save what you need from it, and then run "
+            "asterias site follow --discard there");
     else if (!is_primary && site.peer->phase == site.phase && site.waits_for)
         all.emplace_back(
             FindingCode::StandbyDiverged,

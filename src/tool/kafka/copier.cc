@@ -86,7 +86,9 @@ std::unexpected<Error> other_history(const Partition& partition, const std::stri
     return fail(
         Errc::Conflict,
         name_of(partition) + " " + sign +
-            ". Kafka has lost records, or the topic was created again. The cluster may have the only copy of the earlier records, so save what you need with asterias topic read. Then run asterias topic delete, and the import again");
+            ". Kafka has lost records, or the topic was created again. The cluster may have the "
+            "only copy of the earlier records, so save what you need with asterias topic read. "
+            "Then run asterias topic delete, and the import again");
 }
 
 // librdkafka does not reveal the codec of a batch, so only a topic's own codec can be kept.

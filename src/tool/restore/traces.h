@@ -1,6 +1,6 @@
-// tool/restore/traces.h: tells data from the traces of clients that have only connected. The clients
-// of a lost cluster reconnect to the new one at once. A restore ends all sessions in any case, so it
-// may delete theirs. Threading: one thread.
+// tool/restore/traces.h: tells data from the traces of clients that have only connected. The
+// clients of a lost cluster reconnect to the new one at once. A restore ends all sessions in any
+// case, so it may delete theirs. Threading: one thread.
 #pragma once
 
 #include "tool/backup/backup_cluster.h"
