@@ -88,6 +88,18 @@ void judge_copy(const Server& server, const Copy& copy, const std::string& look,
         say(FindingCode::SqlTaskFailing, "on " + node + " " + trouble, look);
 }
 
+void judge_backup(const Server& server, int64_t now_ms, const std::string& look, const auto& say) {
+    const uint64_t age = server.backup_age_seconds(now_ms);
+    if (age / 2 > server.setting("backup_seconds"))
+        say(admin::FindingCode::SqlBackupLate,
+            "has made no base backup for " + std::to_string(age / 60) + " min",
+            "Run asterias sql backup " + server.name + ".");
+    else if (server.backup_ms == 0)
+        say(admin::FindingCode::SqlBackupLate,
+            "has reported no base backup, so it may not be restorable",
+            "The primary makes the first one by itself. " + look);
+}
+
 }  // namespace
 
 std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
@@ -153,14 +165,7 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
             "A standby becomes synchronous some seconds after it has caught up. " + look);
     for (const Copy& copy : server.copies)
         judge_copy(server, copy, look, say);
-    const uint64_t age = server.backup_age_seconds(now_ms);
-    if (primary && age / 2 > server.setting("backup_seconds"))
-        say(FindingCode::SqlBackupLate,
-            "has made no base backup for " + to_string(age / 60) + " min",
-            "Run asterias sql backup " + name + ".");
-    else if (primary && server.backup_ms == 0)
-        say(FindingCode::SqlBackupLate, "has reported no base backup, so it may not be restorable",
-            "The primary makes the first one by itself. " + look);
+    if (primary) judge_backup(server, now_ms, look, say);
     return found;
 }
 

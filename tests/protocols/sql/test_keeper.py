@@ -201,6 +201,18 @@ def test_retention_keeps_all_that_the_horizon_needs():
     assert [backups.is_before(name, bases[1]) for name in names] == [True, False, False]
 
 
+@pytest.mark.parametrize("oldest, count", [(None, 3), (7 * archive.SEGMENT_BYTES + 40, 1)])
+def test_retention_keeps_the_wal_of_a_slot(monkeypatch, oldest, count):
+    names, deleted = [f"{1:08X}{number:016X}.gz" for number in range(6, 11)], []
+    monkeypatch.setattr(archive, "listing", lambda _, folder: names if folder == "wal/" else [])
+    monkeypatch.setattr(slots, "oldest_position", lambda _: oldest)
+    home = SimpleNamespace(files="", all_files="")
+    stored = backups.Backups(SimpleNamespace(home=home, settings={"keep_seconds": 1}))
+    link = SimpleNamespace(call=lambda _, path: deleted.append(path))
+    stored._prune(link, [f"100-{1:08X}{9:016X}.tar.gz"])
+    assert deleted == [f"wal/{name}" for name in names[:count]]
+
+
 @pytest.mark.cluster(nodes=1)
 @pytest.mark.parametrize("kind", ["queue", "topic"])
 def test_rows_that_are_relayed_again_arrive_once(cluster, kind):
