@@ -32,14 +32,15 @@ std::string shortfall_of(const Server& server, const catalogue::Catalogue& known
 
 constexpr uint64_t kSynchronousMost = 2;  // as in patroni_api.py
 
-// Returns `otherwise` unless a replica runs and does not follow the primary.
+// Returns `otherwise` unless a replica reports and does not follow the primary. Its report outlasts
+// its node by some seconds.
 std::string advice_for_missing(const Server& server, const std::string& otherwise) {
     for (const Copy& copy : server.copies)
         if (copy.role != Role::Primary && !copy.lag_seconds)
             return "The replica on node " + std::to_string(copy.node) +
                    " does not follow the primary yet. If it makes no progress for a minute, it is "
-                   "rebuilt by itself, provided that it can reach the TCP ports of the primary. " +
-                   (server.copies.size() < server.setting("copies") ? otherwise : "");
+                   "rebuilt by itself, provided that it can reach the TCP ports of the primary. If "
+                   "a node is down, start it, or add a node with --jobs. ";
     return otherwise;
 }
 
