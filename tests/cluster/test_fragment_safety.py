@@ -161,6 +161,8 @@ def test_a_loss_is_known_over_restarts_until_the_rebuild_has_ended(start_cluster
     coded(first, "copies")
     files = upload(first, "k")
     stamps = poll(lambda: list(disk(third, "a").glob("*/stamp")), PATIENCE, "the stamp")
+    inventory = pathlib.Path(third.data, "inventory")
+    poll(lambda: inventory.stat().st_mtime > stamps[0].stat().st_mtime, PATIENCE, "its record")
     await_well(first)
     await_equal_replicas(first)
     stopped = "--stopped", f"{number_of(first)},{number_of(second)}"

@@ -50,8 +50,9 @@ public:
         return ContentFault{
             (broken_ == 1 ? "1 file lacks" : std::to_string(broken_) + " files lack") +
                 " chunks, and cannot be read",
-            "Run asterias verify @files, which names them. Upload them again or delete them, "
-            "and run it once more.",
+            "First bring back the nodes and disks that asterias storage status lists as down or "
+            "failed. Then run asterias verify @files, which names the files that are still lost. "
+            "Upload these again or restore them, and run it once more.",
             ": " + join_text(paths_, ", ") + (broken_ > paths_.size() ? " and others" : "")};
     }
 

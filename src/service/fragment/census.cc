@@ -106,10 +106,13 @@ port::Task<> CensusTaker::look() {
     sight_ = std::move(sight);
     is_active_ = is_used;
     assess_again();
-    if (is_active() && !is_counting_ && is_count_due()) {
-        is_counting_ = true;
-        access_.scope().spawn("fragment.count", count());
-    }
+    if (is_active() && !is_counting_ && is_count_due()) start_count();
+}
+
+void CensusTaker::start_count() {
+    is_counting_ = true;
+    count_began_ = access_.now();
+    access_.scope().spawn("fragment.count", count());
 }
 
 // After a restart of the node, a new count finds what it has written so far.
@@ -126,8 +129,11 @@ void CensusTaker::take_shapes(NodeId node, const NodeReport& report) {
 
 port::Task<> CensusTaker::refresh() {
     co_await look();
+    const auto is_worth_waiting = [this] {
+        return !unknown().empty() || (is_counting_ && access_.now() < count_began_ + kCountWait);
+    };
     for (const Instant end = access_.now() + kCountWait;
-         is_active() && !unknown().empty() && access_.now() < end;)
+         is_active() && is_worth_waiting() && access_.now() < end;)
         co_await access_.pause(kBriefPause);
 }
 
@@ -269,6 +275,8 @@ port::Task<> CensusTaker::count() {
         is_recorded_ = (co_await record()).value_or(false);
     }
     is_counting_ = false;
+    // A scrub follows each start of a node, and an operator may be waiting for its result.
+    if (is_active() && results_.empty() && is_scrub_due()) start_count();
     if (is_active() && (!results_.empty() || sight_.epochs != count_.sight.epochs)) co_await look();
 }
 

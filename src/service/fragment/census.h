@@ -87,6 +87,7 @@ private:
     bool is_scrub_due() const;
     bool is_count_due() const;
     void note_gap(NodeId node, uint64_t epoch);
+    void start_count();
     port::Task<> count();
     port::Task<> await_earlier_writes();
     port::Task<Result<>> count_group(GroupId group, Count& count);
@@ -108,7 +109,7 @@ private:
     std::string assessed_;  // what assessment_ depends on
     std::optional<std::string> obstacle_;
     uint64_t orders_ = 0;
-    Instant next_count_, next_scrub_;
+    Instant count_began_, next_count_, next_scrub_;
     bool is_active_ = false, is_counting_ = false, is_hurried_ = false, is_recorded_ = false;
 };
 

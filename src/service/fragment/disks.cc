@@ -69,12 +69,12 @@ Disks::Disks(node::ClusterAccess& access, const node::RepairOptions& options, Re
                                 "Fragments that counts and drains have looked up on this node.")),
       log_(log) {}
 
-std::string Disks::folder_named(std::string_view prefix) const {
+std::string Disks::folder_named(std::string_view prefix, NodeId node) const {
     return std::string(prefix) + to_string(access_.identity().founding.cluster) + "-" +
-           to_string(access_.self());
+           to_string(node);
 }
 
-std::string Disks::top() const { return folder_named(kTopPrefix); }
+std::string Disks::top() const { return folder_named(kTopPrefix, access_.self()); }
 
 uint64_t Disks::wall_seconds() const {
     return std::max<int64_t>(access_.wall().millis(), 0) / 1000;
@@ -88,7 +88,7 @@ Disks::DiskPtr Disks::add(const std::string& path) {
     if (const auto known = std::ranges::find(all_, root, &Disk::path); known != all_.end())
         return *known;
     auto volume = access_.shard().disk().volume({root, directory});
-    Aside aside(*volume, access_.shard().clock(), folder_named(kAsidePrefix));
+    Aside aside(*volume, access_.shard().clock(), folder_named(kAsidePrefix, access_.self()));
     return all_.emplace_back(std::make_shared<Disk>(root, std::move(volume), std::move(aside),
                                                     DiskRecord{root == directory ? "." : root}));
 }
@@ -286,14 +286,17 @@ Result<std::unique_ptr<port::FileLock>> Disks::lock(Disk& disk) {
     return access_.shard().disk().lock(path);
 }
 
-// Nodes on one machine may share a new directory. Then the other folders in it are locked.
+// Listing a new directory is the operator's word, unless another node of the cluster lacks that disk.
+// Nodes on one machine may share a directory, and then their folders are locked.
 port::Task<Result<>> Disks::admit(DiskPtr disk, port::Mount mount) {
     if (!disk->is_listed) co_return fail(Errc::NotFound, "it no longer has the mark of this node");
-    std::vector<std::string> foreign;
-    for (const std::string& folder : std::vector(disk->foreign)) {
+    std::vector<std::string> foreign = disk->was_used ? disk->foreign : std::vector<std::string>();
+    const node::CataloguePtr known = access_.catalogue();
+    for (const catalogue::Member& member : known->nodes) {
+        const std::string folder = folder_named(kTopPrefix, member.node);
+        if (disk->was_used || std::ranges::count(disk->foreign, folder) == 0) continue;
         const auto locks = CO_TRY(co_await disk->volume->find(std::vector(1, folder + kLockFile)));
-        if (disk->was_used || locks.empty() ||
-            access_.shard().disk().lock(disk->path + "/" + locks[0]))
+        if (locks.empty() || access_.shard().disk().lock(disk->path + "/" + locks[0]))
             foreign.push_back(folder);
     }
     const auto refusal = refusal_of(mount, foreign, disk->record);

@@ -109,7 +109,7 @@ public:
     std::vector<DiskReport> reports() const;
 
 private:
-    std::string folder_named(std::string_view prefix) const;
+    std::string folder_named(std::string_view prefix, NodeId node) const;
     std::string top() const;
     std::string path_of(const Name& name) const { return top() + "/" + name.path(); }
     uint64_t wall_seconds() const;
