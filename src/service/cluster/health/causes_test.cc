@@ -91,6 +91,14 @@ TEST(Causes, ANodeThatReceivesBeatsDoesNotTakeTheirSendersForLost) {
     EXPECT_FALSE(found[1].next.contains("recover"));
 }
 
+TEST(Causes, ANodeThatHearsNoOtherSaysThatItMayBeCutOff) {
+    std::vector silent{down(2)};
+    correct_silent(silent, {effect(1, 2, {NodeId(2)})}, {NodeId(1)});
+    EXPECT_EQ(silent[0].next, "start");
+    correct_silent(silent, {effect(1, 2, {NodeId(2)}, Severity::Critical)}, {NodeId(1)});
+    EXPECT_TRUE(silent[0].next.contains("may be the one that is cut off"));
+}
+
 Finding about(FindingCode code, uint64_t node, const std::string& keyspace, std::string next = "") {
     return {code, NodeId(node), GroupId(keyspace.size()), keyspace, "text", std::move(next)};
 }

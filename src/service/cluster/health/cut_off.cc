@@ -77,6 +77,18 @@ void correct_views(std::vector<Finding>& findings, const SignsOfLife& signs) {
         findings.push_back(finding_of_cut(node, view));
 }
 
+void correct_silent(std::vector<Finding>& silent, const std::vector<Finding>& reported,
+                    const SignsOfLife& signs) {
+    std::erase_if(silent,
+                  [&signs](const Finding& one) { return signs.beating.contains(one.node); });
+    if (std::ranges::none_of(reported, claims_outage)) return;
+    for (Finding& finding : silent)
+        if (finding.is(FindingCode::NodeDown))
+            finding.next +=
+                " If the node is running, the node that you asked may be the one that is cut off, "
+                "so first run asterias why on the other side.";
+}
+
 port::Task<SignsOfLife> find_signs_of_life(ClusterAccess& access,
                                            const std::vector<Finding>& findings) {
     SignsOfLife signs{access.self()};
@@ -97,6 +109,21 @@ port::Task<SignsOfLife> find_signs_of_life(ClusterAccess& access,
             if (2 * std::ranges::count(voters, true, &placement::Voter::heard) > std::ssize(voters))
                 signs.led.insert(led.group);
         }
+    }
+    const auto is_relayed = [](const Finding& one) { return one.is(FindingCode::NodeLinkDown); };
+    if (std::ranges::none_of(findings, is_relayed)) co_return signs;
+    // Only commands reach a leader through a third node.
+    std::set<GroupId> groups;
+    for (const Finding& finding : findings)
+        if (claims_outage(finding) && !signs.led.contains(finding.group))
+            groups.insert(finding.group);
+    ClusterAccess::Questions reads;
+    for (const GroupId group : groups)
+        reads.emplace_back(group, kv::Command{.op = kv::Op::Exists, .keys = {Bytes()}});
+    const auto outcomes = co_await access.ask_all(std::move(reads), kLeadersAnswerTime);
+    for (auto group = groups.begin(); const execute::Outcome& outcome : outcomes) {
+        if (outcome.evidence.leader) signs.led.insert(*group);
+        ++group;
     }
     co_return signs;
 }

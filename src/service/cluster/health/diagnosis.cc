@@ -403,9 +403,9 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
         if (keyspace.empty()) add({finding});
     }
     const SignsOfLife signs = co_await find_signs_of_life(access_, out.findings);
-    std::erase_if(silent, [&signs](const Finding& f) { return signs.beating.contains(f.node); });
     for (auto* findings : {&reported, &out.findings})
         correct_views(*findings, signs);
+    correct_silent(silent, reported, signs);
     merge_unit_limits(reported, *access_.catalogue());
     merge_unit_limits(out.findings, *access_.catalogue());
     for (Finding& finding : out.findings)
