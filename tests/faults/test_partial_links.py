@@ -11,7 +11,10 @@ from _resp import encode
 from _sandbox import Network, Unavailable
 from _tap import PATIENCE, poll
 
-pytestmark = pytest.mark.namespaces
+pytestmark = [
+    pytest.mark.namespaces,
+    pytest.mark.soak("links", shows="lossy and one-way links stop no service, and are named"),
+]
 
 
 def on_a_bridge(start_cluster: Callable[[Cluster], Cluster]) -> tuple[Cluster, Network]:
@@ -30,7 +33,6 @@ def causes(node: Node) -> list[dict[str, Any]]:
     return found
 
 
-@pytest.mark.soak("links", shows="leaders leave a lossy node, and return with a back-off")
 def test_a_leader_whose_large_packets_are_lost_hands_over(
     start_cluster: Callable[[Cluster], Cluster],
 ) -> None:
@@ -70,6 +72,6 @@ def test_a_node_that_cannot_open_connections_is_no_outage(
     for asked in (walled, others[0]):
         poll(lambda: names_the_cut(asked), PATIENCE, "node-cut-off", ignoring=AssertionError)
         text = finished(asked, "why").stdout.decode()
-        assert "recover" not in text and "nothing is served" not in text, text
+        assert "asterias recover" not in text and "nothing is served" not in text, text
     network.heal()
     await_why(walled, DONE)

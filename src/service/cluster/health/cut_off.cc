@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "service/cluster/balancer/surveyor.h"
 #include "service/cluster/calls.h"
+#include "service/node/shard/options.h"
 #include "service/node/shard/status.h"
 
 namespace asterias::node {
@@ -13,9 +14,7 @@ namespace {
 using admin::Finding;
 using admin::FindingCode;
 
-constexpr Duration kLeadersAnswerTime = seconds(1);
-// The detector needs less than this to miss a node that has ended.
-constexpr microseconds kBeatsOutliveConnection = seconds(2);
+constexpr Duration kLeadersAnswerTime = seconds(1), kDetectionAwaitedMax = milliseconds(1500);
 constexpr size_t kCutKeyspacesNamed = 8;
 
 bool claims_outage(const Finding& finding) {
@@ -47,6 +46,30 @@ Finding finding_of_cut(NodeId node, const CutView& view) {
                     ". It still receives heartbeats, so the other nodes may serve them";
     finding.next += " Run asterias why on one of them, to see the state of the cluster.";
     return finding;
+}
+
+// The caller awaits this at once.
+port::Task<std::set<NodeId>> find_beating(ClusterAccess& access,
+                                          const std::vector<Finding>& findings) {
+    std::set<NodeId> nodes;
+    for (const Finding& finding : findings)
+        if (finding.is(FindingCode::NodeDown)) nodes.insert(finding.node);
+    // The detector needs a moment to miss a node that has just ended, so this may look twice.
+    const Duration detection = 2 * access.options().election_timeout_min;
+    for (int look = 0; look < 2 && !nodes.empty(); ++look) {
+        const auto shards = co_await access.status({.group = kSystemGroup});
+        Duration wait{};
+        std::erase_if(nodes, [&](NodeId node) {
+            const Contact contact = contact_with(shards, node);
+            if (contact.connected || !access.hears(node)) return true;
+            const microseconds lost_for(access.wall().micros - contact.since.micros);
+            if (detection - lost_for > kDetectionAwaitedMax) return true;
+            wait = std::max<Duration>(wait, detection - lost_for);
+            return false;
+        });
+        if (look == 0) co_await access.pause(wait);
+    }
+    co_return nodes;
 }
 
 }  // namespace
@@ -92,14 +115,7 @@ void correct_silent(std::vector<Finding>& silent, const std::vector<Finding>& re
 port::Task<SignsOfLife> find_signs_of_life(ClusterAccess& access,
                                            const std::vector<Finding>& findings) {
     SignsOfLife signs{access.self()};
-    const auto shards = co_await access.status({.group = kSystemGroup});
-    for (const Finding& finding : findings) {
-        if (!finding.is(FindingCode::NodeDown)) continue;
-        const Contact contact = contact_with(shards, finding.node);
-        if (!contact.connected && access.hears(finding.node) &&
-            access.wall().micros - contact.since.micros >= kBeatsOutliveConnection.count())
-            signs.beating.insert(finding.node);
-    }
+    signs.beating = co_await find_beating(access, findings);
     if (std::ranges::none_of(findings, claims_outage)) co_return signs;
     const auto answers = co_await access.call_reachable(kReport, {}, kLeadersAnswerTime);
     for (const auto& [node, answer] : answers) {
@@ -110,9 +126,12 @@ port::Task<SignsOfLife> find_signs_of_life(ClusterAccess& access,
                 signs.led.insert(led.group);
         }
     }
-    const auto is_relayed = [](const Finding& one) { return one.is(FindingCode::NodeLinkDown); };
-    if (std::ranges::none_of(findings, is_relayed)) co_return signs;
-    // Only commands reach a leader through a third node.
+    // Commands also reach a leader through a third node, or over an older connection.
+    const auto may_lead = [&access](const Finding& one) {
+        return one.is(FindingCode::NodeLinkDown) ||
+               (one.is(FindingCode::NodeDown) && access.hears(one.node));
+    };
+    if (std::ranges::none_of(findings, may_lead)) co_return signs;
     std::set<GroupId> groups;
     for (const Finding& finding : findings)
         if (claims_outage(finding) && !signs.led.contains(finding.group))
