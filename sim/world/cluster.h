@@ -199,7 +199,7 @@ private:
     void begin(FaultEvent event);
     void crash(const FaultEvent& event);
     void kill_now_and_then(uint32_t machine);
-    void cut(const std::vector<sim::Link>& links, bool begins);
+    void cut(const FaultEvent& event, bool begins);
     void strobe(const FaultEvent& event);
     void set_out_of_files(uint32_t machine, bool out);
     void set_full(uint32_t machine, bool full);

@@ -143,18 +143,8 @@ void Cluster::begin(FaultEvent event) {
             ++partitions_;
             world_.faults().hit("partition." + event.what);
             timeline_.cuts.push_back({now(), now() + event.length, event.cuts});
-            if (event.what == "narrow") {
-                for (const auto& [from, to] : event.cuts)
-                    world_.narrow(machines_[from]->index, machines_[to]->index, kNarrowBytes);
-                return at_end(text, [this, links = event.cuts] {
-                    for (const sim::Link& link : links)
-                        if (cuts_[link] == 0)
-                            world_.heal(machines_[link.from]->index, machines_[link.to]->index,
-                                        true);
-                });
-            }
-            cut(event.cuts, true);
-            return at_end(text, [this, cuts = event.cuts] { cut(cuts, false); });
+            cut(event, true);
+            return at_end(text, [this, event] { cut(event, false); });
         case FaultKind::Crash:
             return crash(event);
         case FaultKind::Pause:
@@ -204,11 +194,14 @@ void Cluster::begin(FaultEvent event) {
 }
 
 // A link may be cut by several faults at a time.
-void Cluster::cut(const std::vector<sim::Link>& links, bool begins) {
-    for (const sim::Link& link : links) {
+void Cluster::cut(const FaultEvent& event, bool begins) {
+    for (const sim::Link& link : event.cuts) {
         uint64_t& faults = cuts_[link];
         const NodeIndex from = machines_[link.from]->index, to = machines_[link.to]->index;
-        if (begins && faults++ == 0) world_.cut(from, to, true);
+        faults += begins;
+        if (begins)
+            event.what == "narrow" ? world_.narrow(from, to, kNarrowBytes)
+                                   : world_.cut(from, to, true);
         if (!begins && --faults == 0) world_.heal(from, to, true);
     }
 }
