@@ -158,7 +158,7 @@ def test_leaders_wait_in_the_second_home(start_cluster):
     def leading():
         return {leader for leader, _ in places(second, nodes).values()}
 
-    poll(lambda: leading() == {"asia"}, PATIENCE, "the leaders", ignoring=(AssertionError, KeyError))
+    poll(lambda: leading() == {"asia"}, PATIENCE, "leaders", ignoring=(AssertionError, KeyError))
     await_why(second, CHECK_FAILED, "misses the goal --home eu --second-home asia")
 
 
