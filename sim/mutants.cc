@@ -77,6 +77,7 @@ constexpr Planted kPlanted[] = {
     {"consumer_commit_ignores_epoch", "topics"},
     {"edge_file_committed_before_chunks", "files"},
     {"file_time_of_leader_trusted", "files"},
+    {"facet_checksum_ignored", "flips"},
     {"fragment_acknowledged_early", "fragments"},
     {"fragment_foreign_disk_used", "fragments"},
     {"fragment_freed_early", "fragments"},

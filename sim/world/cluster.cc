@@ -86,7 +86,7 @@ Cluster::Cluster(const Profile& profile, ProcessFactory factory, Story story, Wo
     if (is_divided || profile.world.trial != "none" || profile.world.stream != "none")
         sizes_.faults_from_birth = false;
     const auto* rot = profile.fault<RotFault>();
-    sizes_.has_fragments = profile_.world.trial == "fragments";
+    sizes_.has_fragments = profile_.world.trial == "fragments" || profile_.world.trial == "flips";
     sizes_.has_http_port = profile_.world.has_second_site();
     sizes_.has_etcd_port = profile_.world.etcd.low > 0;
     sizes_.has_amqp_port = profile_.world.brokers.low > 0;

@@ -90,6 +90,8 @@ public:
     void begin_faults(const Schedule& schedule);
     // A fault may have ended this node.
     bool harmed(uint32_t node) const { return troubles_[node].doomed; }
+    // A trial damages rows of this node, so its replicas may stop.
+    void expect_damage(uint32_t node) { troubles_[node].doomed = true; }
     // Everything heals: links, disks, frames; the nodes of `core` come up, others go down for good
     // (those, too, that a fault may have ended).
     void heal(const std::vector<uint32_t>& core);

@@ -1,6 +1,6 @@
 module(COLD
        DEPS base wire wire/errors wire/json port core/raft core/store core/catalogue core/recovery
-            core/placement core/survival
+            core/placement core/survival facet/topic
             core/dial facet/ap facet/chunk facet/file facet/job facet/queue edge/job service/ap
             service/execute proto/amqp proto/kafka proto/records proto/mqtt proto/dns proto/etcd
             proto/http proto/resp runtime/sim engine/mem service/rpc service/replica

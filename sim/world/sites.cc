@@ -164,6 +164,7 @@ std::vector<std::string> expected_sites(const Scenario& scenario) {
     if (scenario.world.trial == "ap_connected") add_sites(sites, {"ap.exact", "ap.expired"});
     if (scenario.world.trial == "bounded")
         add_sites(sites, {"bounded.by_follower", "bounded.stale", "bounded.with_lag"});
+    if (scenario.world.trial == "flips") add_sites(sites, {"flips.made", "flips.led"});
     if (scenario.world.trial == "sync") sites.emplace_back("sync.went_on");
     if (scenario.world.trial == "modes") add_sites(sites, {"modes.changed", "modes.promised"});
     if (scenario.world.trial == "survival")

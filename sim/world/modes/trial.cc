@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "core/store/calls.h"
 #include "sim/world/files/file_trial.h"
+#include "sim/world/files/flip_trial.h"
 #include "sim/world/modes/ap_trial.h"
 #include "sim/world/modes/survival_trial.h"
 #include "sim/world/stream/restored.h"
@@ -481,6 +482,7 @@ std::unique_ptr<Trial> Trial::make(Cluster& cluster, const WorldSpec& world) {
     if (world.trial == "survival") return std::make_unique<SurvivalTrial>(cluster, world);
     if (world.trial == "files" || world.trial == "fragments")
         return std::make_unique<FileTrial>(cluster, world);
+    if (world.trial == "flips") return std::make_unique<FlipTrial>(cluster, world);
     return nullptr;
 }
 
