@@ -287,7 +287,8 @@ std::string FlipTrial::conclude() {
          ++round) {
         groups_.clear();
         for (const auto& keyspace : cluster_.process(any_running())->whole_catalogue()->keyspaces)
-            if (keyspace.id != catalogue::kDefault) groups_.push_back(keyspace.group());
+            if (keyspace.is_of_facet() || keyspace.name == kKeyspace)
+                groups_.push_back(keyspace.group());
         flip_and_lead(round % cluster_.machines().size());
         use_all();
         missing = check_all();

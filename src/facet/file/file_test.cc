@@ -193,6 +193,32 @@ TEST_F(Objects, LimitsAreRefusedByName) {
     EXPECT_TRUE(text(SetArrivals{"b", {"more", "q"}}).contains("file-arrival-rules-max"));
 }
 
+// A leader spreads each row that it writes again. The repair restores only the others.
+TEST_F(Objects, NoFlippedBitInARowLetsADeletionDestroyAnotherFile) {
+    put("kept", "content");
+    for (const char* copy : {"first", "second"})
+        ask(Copy{{"b", "kept"}, {"b", copy}}).value();
+    for (const auto& [key, value] : stores[kv::Facet::Files].state)
+        for (size_t bit = 0; bit < 8 * value.size() && kv::database_of(key) == 0; ++bit) {
+            Bench leader = *this;
+            std::map<Bytes, Bytes>& rows = leader.stores[kv::Facet::Files].state;
+            std::string flipped = value.str();
+            flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ 1 << bit % 8);
+            rows[key] = Bytes::copy(flipped);
+            try {
+                std::ignore = leader.ask(OpenBlob());
+                std::ignore = leader.ask(Remove{"b", {"first", "second"}});
+                leader.end_leases(Table::Manifest);
+                leader.collect();
+            } catch (const std::exception& error) {
+                SUCCEED() << error.what();
+            }
+            if (rows.contains(key) && rows[key].view() == flipped) rows[key] = value;
+            const auto kept = leader.ask(Stat{{"b", "kept"}});
+            ASSERT_TRUE(kept && leader.content_of(kept->manifest) == "content") << bit;
+        }
+}
+
 TEST_F(Objects, TheLargestRenameIsOneCommand) {
     for (size_t i = 0; i <= kRenamedMax; ++i)
         ask(Commit{{"b", "from/" + std::to_string(i)}}).value();

@@ -164,6 +164,8 @@ TEST(GarbageWalk, FindsElementsWithoutTheirKey) {
             record.value = Bytes::copy('\1' + id.str() + '\5');
         }
         batch.put(key, kv::encode(record));
+        // A deleted key with a flipped bit in its ID would leave this garbage record.
+        if (name == "b") batch.put(kv::garbage_key(kGroup, key, id.view()), kv::kPresent);
     }
     ASSERT_TRUE(engine->write(batch).has_value());
     const auto elements = [&] {

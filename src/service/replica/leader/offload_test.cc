@@ -13,7 +13,9 @@ kv::Evaluation fails_check() { check_failed("false", "the test wants it"); }
 
 TEST(Trap, AnExceptionAndAFailedCheckAreCalledBugsAndNotDamage) {
     for (const auto evaluate : {throws, fails_check}) {
-        const kv::Evaluation evaluation = evaluate_trapped(evaluate, kv::kNewestLevel);
+        bool is_damaged = false;
+        const kv::Evaluation evaluation = evaluate_trapped(evaluate, kv::kNewestLevel, is_damaged);
+        EXPECT_FALSE(is_damaged);
         EXPECT_TRUE(evaluation.reply.text.view().starts_with(kv::kInternalError));
         for (const char* advice : {"restore", "Delete", "damage"})
             EXPECT_FALSE(evaluation.reply.text.view().contains(advice)) << advice;
