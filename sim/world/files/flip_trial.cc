@@ -212,7 +212,9 @@ port::Task<> FlipTrial::flip(node::Node& node, GroupId group) {
     const port::KeyValue& row = rows[prng_.below(rows.size())];
     std::string value = row.value.str();
     // Most of what steers a deletion stands at the beginning of a row.
-    const size_t at = prng_.below(std::min<size_t>(value.size(), prng_.chance(0.5) ? 8 : SIZE_MAX));
+    constexpr size_t kReaches[] = {1, 8, SIZE_MAX};
+    const size_t at =
+        prng_.below(std::min(value.size(), kReaches[prng_.below(std::size(kReaches))]));
     value[at] = static_cast<char>(value[at] ^ 1 << prng_.below(8));
     port::EngineBatch batch;
     batch.put(row.key, Bytes::copy(value));
