@@ -13,7 +13,7 @@
 
 namespace asterias::sim {
 
-// The coroutines run on a node and end with its process. The trial and their arguments outlive them.
+// The coroutines run on a node and end with its process. Their arguments outlive them.
 class FlipTrial final : public Trial {
 public:
     FlipTrial(Cluster& cluster, const WorldSpec& world) : Trial(cluster, world, seconds(1)) {}

@@ -31,7 +31,7 @@ struct PackRule {
     uint32_t writers = 1;  // threads
     // Returns true for a small value that may replace a packed one, whose space is then freed soon.
     bool (*may_replace)(std::string_view key, const Bytes& value) = nullptr;
-    // A further disk takes packs only while it has a file with this relative path, unless that is empty.
+    // If this is set, a further disk takes packs only while it has a file with this relative path.
     std::string disk_mark{};
 };
 

@@ -4,4 +4,5 @@ module(COLD
             core/catalogue
             core/placement core/feed core/recovery core/trust core/session core/transaction
             service/rpc service/replica service/node/identity service/node/shard
-            facet/ap service/ap service/execute core/dial core/site core/survival facet/chunk facet/file facet/topic)
+            facet/ap service/ap service/execute core/dial core/site core/survival
+            facet/chunk facet/file facet/topic)

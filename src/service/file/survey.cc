@@ -214,9 +214,9 @@ port::Task<Result<Findings>> find_file_problems(ClusterAccess& access) {
             FindingCode::FileCleanupLate,
             "the chunks of deleted files have waited for more than 5 minutes, and still use disk "
             "space",
-            "The garbage collector needs two replicas of @files, and all the keyspaces @files.N. Fix what asterias "
-            "why reports about these keyspaces. If it reports nothing, the collector is still busy "
-            "with a large deletion.");
+            "The garbage collector needs two replicas of @files, and all the keyspaces @files.N. "
+            "Fix what asterias why reports about these keyspaces. If it reports nothing, the "
+            "collector is still busy with a large deletion.");
     if (survey.paused_lifecycles > 0)
         found.all.emplace_back(
             FindingCode::FileLifecyclePaused,

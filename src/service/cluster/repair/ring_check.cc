@@ -101,7 +101,7 @@ private:
         co_return digests;
     }
 
-    // Returns false if the key was written since it was listed. A key never returns to an earlier digest.
+    // Returns false if the key was written since it was listed. No key gets an old digest again.
     port::Task<Result<bool>> is_unchanged(const RingCopy* copy, ap::Item key) {
         const ap::Order list{.verb = ap::Verb::Keys, .from = key.id, .mask = all_segments()};
         const ap::Report now = CO_TRY(co_await ask(copy, list));
@@ -154,11 +154,11 @@ private:
             });
             if (unequal.empty()) co_return Result<void>();
             if (access_.now() >= until || !pace_())
-                co_return fail(
-                    Errc::Unavailable,
-                    "the replicas differ in " + std::to_string(unequal.size()) + " of " +
-                        std::to_string(ap::kSegments) +
-                        " segments of the keys, and are still exchanging writes. Run asterias verify again later");
+                co_return fail(Errc::Unavailable,
+                               "the replicas differ in " + std::to_string(unequal.size()) + " of " +
+                                   std::to_string(ap::kSegments) +
+                                   " segments of the keys. They may still be exchanging writes, "
+                                   "so run asterias verify again later");
             co_await access_.pause(kRingLookPause);
         }
     }

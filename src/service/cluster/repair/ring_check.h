@@ -11,8 +11,8 @@
 
 namespace asterias::node {
 
-// Requires: `group` is the own group of such a keyspace. A damaged replica is kept in the repair ledger, until a later
-// run finds none. The references outlive the task.
+// Requires: `group` is the own group of such a keyspace. A damaged replica is kept in the repair
+// ledger, until a later run finds none. The references outlive the task.
 port::Task<admin::VerifiedKeyspace> verify_ring(ClusterAccess& access, Comparer& comparer,
                                                 GroupId group, ComparePace pace);
 

@@ -19,7 +19,7 @@ constexpr std::string_view kOpinion = "opinion", kSuspect = "suspect";
 
 constexpr Duration kCatchUpTime = seconds(2), kOpinionTime = seconds(5);
 constexpr Duration kFirstPoll = milliseconds(1), kLastPoll = milliseconds(20);
-// After a comparison, its group rests for this time, and for a multiple of what the comparison took.
+// After a comparison, its group rests for this time, plus a multiple of the comparison's own.
 constexpr Duration kSuspectRest = seconds(10);
 constexpr int kSuspectRestPart = 5;
 

@@ -17,9 +17,9 @@ port::Task<Result<std::optional<kv::Reply>>> ask_second_replica(ClusterAccess& a
 // that the wrong one is repaired (and stops leading). Cheap to call often, from any node.
 void suspect_replicas(ClusterAccess& access, GroupId group);
 
-// Succeeds if `agrees` holds for the replies of the leader and of a second replica to `read`. Before
-// Level::Inventories, it succeeds at once. Errors: Conflict (the replicas are compared soon),
-// Unavailable.
+// Succeeds if `agrees` holds for the replies of the leader and of a second replica to `read`.
+// Before Level::Inventories, it succeeds at once. Errors: Conflict (the replicas are compared
+// soon), Unavailable.
 using Agrees = std::function<bool(const kv::Reply&)>;
 port::Task<Result<void>> confirm_by_two(ClusterAccess& access, GroupId group, kv::Command read,
                                         Agrees agrees);
@@ -27,8 +27,8 @@ port::Task<Result<void>> confirm_by_two(ClusterAccess& access, GroupId group, kv
 void confirm_call(ClusterAccess& access, port::Shard& from, kv::Command call, Agrees agrees,
                   std::move_only_function<void(Result<void>)> done);
 
-// Adds the handlers of the calls that these functions make. `compare` compares the replicas of a group, and
-// orders their repair. `access` outlives `calls`.
+// Adds the handlers of the calls that these functions make. `compare` compares the replicas of a
+// group, and orders their repair. `access` outlives `calls`.
 void add_second_opinion_calls(CallTable& calls, ClusterAccess& access,
                               std::function<port::Task<>(GroupId)> compare);
 

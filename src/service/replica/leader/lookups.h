@@ -56,7 +56,8 @@ public:
     // would. Returns false if the head has to be looked up and evaluated.
     bool plain_get(const Incoming& head, Round& round, PlainRead& read);
     const Head& head() const { return head_; }
-    // Requires: look_up() has returned true. Returns false if more has to be fetched, or if a record is damaged and the group stopped.
+    // Requires: look_up() has returned true. Returns false if more has to be fetched, or if
+    // a record is damaged and the group stopped.
     bool decode_records(const kv::Command& command, int64_t now_ms);
     kv::Marks marks_found() const;  // requires a command with a fence
     bool is_fetching() const { return fetching_ > 0; }

@@ -16,7 +16,7 @@ constexpr size_t kServedQuestionsMax = 32;
 constexpr Duration kConnectTime = seconds(1), kExchangeLook = milliseconds(20);
 constexpr Duration kStoreAgain = milliseconds(100);
 
-// With `names_others`, a value that is gone is answered by the name of the one that its key has here.
+// With `names_others`, a value that is gone is answered with the name of its key's present value.
 Result<PeerAnswer> answer_values(port::ValueStore& store, const PeerQuestion& question,
                                  bool names_others) {
     port::NamedRows rows = TRY(decode_rows(question.names));
