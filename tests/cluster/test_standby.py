@@ -7,7 +7,7 @@ import urllib.error
 import urllib.request
 
 import pytest
-from _cli import CHECK_FAILED, REFUSED, USAGE, finished, told
+from _cli import CHECK_FAILED, DONE, REFUSED, USAGE, await_why, finished, told
 from _cluster import Cluster, run
 from _resp import Error
 from _secure import SecureCluster, text_of
@@ -154,6 +154,23 @@ def test_after_a_forced_promotion_the_old_site_stops_and_follows_again(start_clu
     site(old, "follow", "--discard", "--yes")
     await_value(first, "later", b"1")
     assert first.call("MGET", "kept", "lost") == [b"1", None]
+
+
+def test_no_site_is_given_up_while_the_other_one_lacks_data(start_cluster):
+    old = start_cluster(nodes=1, options=QUICK)
+    new = start_cluster(Standby(site(old, "invite")["token"], nodes=3, options=QUICK))
+    await_copy(new)
+    await_why(new.nodes[0], DONE, "Further failures without loss or outage: 1 disk or node")
+    old.nodes[0].kill()
+    site(new, "promote", "--force", "--yes")
+    old.revive(old.nodes[0])
+    await_phase(old, "fenced")
+    new.keyspace("create", "single", "--on", new.nodes[2].status()["node"])
+    new.nodes[2].kill()
+    await_why(new.nodes[0], CHECK_FAILED, "keyspace single has no leader that answers")
+    for cluster, words in (old, ("follow", "--discard", "--yes")), (new, ("remove",)):
+        assert "may not have all its data" in site(cluster, *words, code=REFUSED)["error"]
+    assert site(old, "follow", "--discard", "--force", "--dry-run")["outcome"] == "planned"
 
 
 def test_a_promoted_site_warns_until_it_has_a_schedule_too(start_cluster, tmp_path):

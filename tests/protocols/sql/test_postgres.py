@@ -10,7 +10,7 @@ import threading
 import psycopg
 import psycopg2
 import pytest
-from _cli import REFUSED
+from _cli import CHECK_FAILED, REFUSED
 from _cluster import Cluster, run
 from _etcd import b64, serving
 from _programs import needs_sandbox
@@ -79,7 +79,11 @@ def test_clients_work_and_no_commit_is_lost_with_the_primary():
             poll(lambda: "2 of its 3" in site.run("why", code=None).stdout, PATIENCE, "the finding")
             assert "mine" in site.finding("lost the changes of these replication slots")
             ask(admin, "select pg_drop_replication_slot('mine')")
+            other = next(node for node in site.nodes if node is not roles["primary"])
+            refusal = site.run("may-stop", other.number, code=CHECK_FAILED).stdout
+            assert "a PostgreSQL server would not be served" in refusal
             roles["primary"].start()
+            site.run("may-stop", other.number, "--wait")
             assert site.whole()["primary"] is not roles["primary"]
         with site.nodes[0].resp_client() as client:
             ledger.check(client)

@@ -110,7 +110,7 @@ std::string_view without_last_slash(std::string_view path) {
 bool explains(const Finding& finding, const Spread& spread, survival::Domain domain) {
     if (finding.severity == Severity::Advice) return false;
     if (finding.is(FindingCode::NodeDown) || finding.is(FindingCode::NodeLinkDown) ||
-        finding.is(FindingCode::NodeRefused))
+        finding.is(FindingCode::NodeRefused) || finding.is(FindingCode::NodeCutOff))
         return true;
     if (spread.group) return finding.group == spread.group;
     if (domain != survival::Domain::Node) return finding.is(FindingCode::PlacementUnmet);
