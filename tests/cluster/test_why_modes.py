@@ -1,8 +1,7 @@
 """`asterias why`, /readyz and the metrics judge a keyspace by what its mode promises."""
 import json
 
-from _backup import refused, write
-from _cli import USAGE
+from _backup import write
 from _cluster import kill_together, run
 from _http import Http
 from _tap import PATIENCE, poll
@@ -27,7 +26,8 @@ def test_an_ap_keyspace_needs_no_majority(cluster):
     alone = cluster.nodes[0]
     at = ("--node", "%s:%d" % alone.http)
     poll(lambda: run("why", *at).returncode == 0, PATIENCE, "no finding")
-    refused(USAGE, "has the mode ap", "verify", "cart", *at)
+    verified = json.loads(run("verify", "cart", "--json", *at, code=0).stdout)
+    assert verified["survival"]["without_loss"]["nodes"]["failures"] == 2
 
     kill_together(cluster.nodes[1:])
     away = await_finding(alone, "cart", "1 of 3 replicas answer; writes are accepted")

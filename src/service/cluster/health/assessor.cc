@@ -135,7 +135,7 @@ public:
             mark_faulty_replicas(ledger, statement);
             for (const survival::Replica& replica : statement.replicas) {
                 held_[replica.group][node] = &replica;
-                // Later looks keep the first end of the log, which a replica can reach under any load.
+                // Later looks keep this index, which a replica can reach under any load.
                 if (replica.leads_in)
                     log_ends_.try_emplace({replica.group, replica.leads_in}, replica.last);
             }
