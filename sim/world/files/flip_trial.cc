@@ -158,6 +158,7 @@ std::string FlipTrial::store_all() {
     std::vector<kv::Command> writes;
     for (const size_t count : {2, 600}) {
         std::vector<std::string> pairs;
+        pairs.reserve(2 * count);
         for (size_t i = 0; i < 2 * count; ++i)
             pairs.push_back(std::to_string(i));
         const auto key = [count](const char* type) { return type + std::to_string(count); };

@@ -130,12 +130,14 @@ private:
     // A write in flight makes a segment differ briefly, so each one has to be equal only once.
     port::Task<Result<void>> await_equal_owners() {
         std::vector<size_t> unequal;
+        unequal.reserve(ap::kSegments);
         for (size_t segment = 0; segment < ap::kSegments; ++segment)
             unequal.push_back(segment);
         const ap::Order order{.verb = ap::Verb::Segments, .mask = all_segments()};
         const ap::Copies& copies = placement_.present();
         for (const Instant until = access_.now() + kRingSettleTime;;) {
             std::vector<port::Task<Result<ap::Report>>> questions;
+            questions.reserve(copies.size());
             for (const RingCopy* copy : copies)
                 questions.push_back(ask(copy, order));
             auto answers = co_await access_.run_all(std::move(questions));
