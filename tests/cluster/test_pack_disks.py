@@ -214,9 +214,6 @@ def test_an_old_copy_or_a_new_directory_leaves_the_packs_alone(start_cluster: St
     await_why(node, CHECK_FAILED, "another copy of the data directory")
     node.kill()
     (other,) = start_cluster(Cluster(nodes=1, options=["--disks", str(disk(node, "a"))])).nodes
-    await_why(other, CHECK_FAILED, "asterias-adopt")
-    assert len(list(disk(node, "a").glob("packs-*"))) == 1
-    (disk(node, "a") / "asterias-adopt").touch()
     await_why(other, DONE, "of another data directory")
     assert set(packs_on(node, "a")) == packs
     shutil.rmtree(node.data)

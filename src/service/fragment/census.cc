@@ -218,7 +218,7 @@ bool CensusTaker::is_count_due() const {
                            census().unreadable_bytes > 0 || !sight_.not_whole().empty()));
 }
 
-// A write that has stored a fragment on a disk before that disk was lost may offer its stripe later.
+// A write may store a fragment before its disk is lost, and offer the stripe afterwards.
 port::Task<> CensusTaker::await_earlier_writes() {
     const auto first = sight_.reports;
     const auto has_ended = [this](const auto& one) {

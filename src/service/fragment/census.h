@@ -61,7 +61,7 @@ public:
     Status status() const;
     Instant counted_at() const { return count_.sight.at; }
 
-    // Looks up the fragments of these rows on the nodes. A node that fails to answer leaves `asked`.
+    // Looks up the fragments of these rows on the nodes. One that fails to answer leaves `asked`.
     // A row that has changed meanwhile is left out. The reference outlives the task.
     port::Task<Result<std::vector<Found>>> look_up(GroupId group, std::vector<chunk::Row> rows,
                                                    std::set<NodeId>& asked);

@@ -286,7 +286,7 @@ Result<std::unique_ptr<port::FileLock>> Disks::lock(Disk& disk) {
     return access_.shard().disk().lock(path);
 }
 
-// Listing a new directory is the operator's word, unless another node of the cluster lacks that disk.
+// Listing a new directory is the operator's word, unless another member lacks that disk.
 // Nodes on one machine may share a directory, and then their folders are locked.
 port::Task<Result<>> Disks::admit(DiskPtr disk, port::Mount mount) {
     if (!disk->is_listed) co_return fail(Errc::NotFound, "it no longer has the mark of this node");
