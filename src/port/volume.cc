@@ -30,16 +30,16 @@ public:
         const auto file = CO_TRY(co_await disk_.open(whole(path), OpenMode::Read));
         co_return co_await file->read(0, bytes);
     }
-    Task<Result<std::vector<std::string>>> find(std::vector<std::string> paths) override {
-        std::vector<std::string> found;
-        for (std::string& path : paths) {
-            const auto file = co_await disk_.open(whole(path), OpenMode::Read);
+    Task<Result<Sizes>> find(std::vector<std::string> paths) override {
+        Sizes sizes(paths.size());
+        for (size_t i = 0; i < paths.size(); ++i) {
+            const auto file = co_await disk_.open(whole(paths[i]), OpenMode::Read);
             if (file)
-                found.push_back(std::move(path));
+                sizes[i] = CO_TRY(co_await (*file)->size());
             else if (file.error().code != Errc::NotFound)
                 co_return std::unexpected(file.error());
         }
-        co_return found;
+        co_return sizes;
     }
     Task<Result<std::vector<std::string>>> list(std::string folder) override {
         return disk_.list(whole(folder));

@@ -31,8 +31,9 @@ public:
     virtual Task<Result<>> create(std::string path, Bytes content) = 0;
     // Returns up to that many first bytes of a file.
     virtual Task<Result<Bytes>> load(std::string path, size_t bytes) = 0;
-    // Returns those of the paths that exist.
-    virtual Task<Result<std::vector<std::string>>> find(std::vector<std::string> paths) = 0;
+    // Returns the size of each file, or nullopt if it does not exist.
+    using Sizes = std::vector<std::optional<uint64_t>>;
+    virtual Task<Result<Sizes>> find(std::vector<std::string> paths) = 0;
     virtual Task<Result<std::vector<std::string>>> list(std::string folder) = 0;
     // Also removes empty folders. A missing file is no error. A crash may bring the files back.
     virtual Task<Result<>> remove(std::vector<std::string> paths) = 0;

@@ -188,6 +188,19 @@ def test_a_loss_is_known_over_restarts_until_the_rebuild_has_ended(start_cluster
     expect_files(third, files)
 
 
+def test_nothing_is_claimed_after_a_start_until_each_fragment_has_its_length(start_cluster):
+    cluster = start_cluster(with_disks(Cluster(options=["--repair", "off"]), "a"))
+    first, second, third = cluster.nodes
+    coded(first)
+    upload(first, "k")
+    await_well(first)
+    third.kill()
+    os.truncate(fragments(disk(third, "a"))[0], 0)
+    cluster.revive(third)
+    asterias(first, "may-stop", number_of(second), code=CHECK_FAILED)
+    await_why(first, CHECK_FAILED, "1 MiB of files lack fragments")
+
+
 def test_uploads_look_up_no_fragment(cluster, node):
     coded(node)
     upload(node, "first")

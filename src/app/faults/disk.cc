@@ -80,7 +80,7 @@ public:
     Task<Result<Bytes>> load(std::string path, size_t bytes) override {
         return inner_->load(std::move(path), bytes);
     }
-    Task<Result<std::vector<std::string>>> find(std::vector<std::string> paths) override {
+    Task<Result<Sizes>> find(std::vector<std::string> paths) override {
         return inner_->find(std::move(paths));
     }
     Task<Result<std::vector<std::string>>> list(std::string folder) override {

@@ -13,6 +13,7 @@
 #include "facet/file/versions.h"
 #include "service/cluster/access.h"
 #include "service/cluster/feature.h"
+#include "service/cluster/repair/ledger.h"
 #include "service/fragment/check.h"
 #include "service/fragment/status.h"
 #include "wire/members.h"
@@ -290,10 +291,11 @@ std::optional<ContentFault> fault_of(const fragment::Damage& damage) {
 port::Task<Result<std::optional<ContentFault>>> find_broken_files(ClusterAccess& access,
                                                                   ComparePace pace,
                                                                   CheckKind kind) {
-    // Each node scrubs its fragments by itself.
+    // Each node scrubs its fragments by itself, but only reading them can end a recorded fault.
     fragment::Damage damage;
-    if (kind != CheckKind::Scrub)
-        damage = CO_TRY(co_await fragment::read_all(access, pace, kind == CheckKind::Repair));
+    if (kind != CheckKind::Scrub ||
+        ledger_of(*access.catalogue()).doubt_about(access.group_of(kv::Facet::Files)))
+        damage = CO_TRY(co_await fragment::read_all(access, pace, kind != CheckKind::Report));
     auto unreadable = CO_TRY(co_await find_unreadable_blobs(access, pace));
     unreadable.merge(damage.lost_blobs);
     FileCheck check(access, std::move(pace), std::move(unreadable));

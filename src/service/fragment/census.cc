@@ -14,6 +14,8 @@ constexpr Duration kLookPause = seconds(1), kReportTime = seconds(3), kFindTime 
 constexpr Duration kCountWait = milliseconds(500), kBriefPause = milliseconds(10);
 constexpr int kRestPerCount = 19, kRestIfHurried = 3;
 
+bool needs_lookups(const NodeReport& report) { return !report.is_whole || !report.is_counted; }
+
 template <typename T>
 T decoded(const std::string& digits) {
     return members::decode<T>(Bytes::copy(from_hex(digits).value_or(""))).value_or(T());
@@ -106,13 +108,10 @@ port::Task<> CensusTaker::look() {
     sight_ = std::move(sight);
     is_active_ = is_used;
     assess_again();
-    if (is_active() && !is_counting_ && is_count_due()) start_count();
-}
-
-void CensusTaker::start_count() {
-    is_counting_ = true;
-    count_began_ = access_.now();
-    access_.scope().spawn("fragment.count", count());
+    if (is_active() && !is_counting_ && is_count_due()) {
+        is_counting_ = true;
+        access_.scope().spawn("fragment.count", count());
+    }
 }
 
 // After a restart of the node, a new count finds what it has written so far.
@@ -129,11 +128,8 @@ void CensusTaker::take_shapes(NodeId node, const NodeReport& report) {
 
 port::Task<> CensusTaker::refresh() {
     co_await look();
-    const auto is_worth_waiting = [this] {
-        return !unknown().empty() || (is_counting_ && access_.now() < count_began_ + kCountWait);
-    };
     for (const Instant end = access_.now() + kCountWait;
-         is_active() && is_worth_waiting() && access_.now() < end;)
+         is_active() && !unknown().empty() && access_.now() < end;)
         co_await access_.pause(kBriefPause);
 }
 
@@ -145,12 +141,18 @@ void CensusTaker::hurry(bool looks_up) {
 // --- what is known -------------------------------------------------------------------------------
 
 std::set<NodeId> CensusTaker::uncounted() const {
-    std::set<NodeId> nodes = sight_.not_whole();
-    std::erase_if(nodes, [this](NodeId node) {
-        const auto counted = counted_epochs_.find(node);
-        return counted != counted_epochs_.end() && counted->second == sight_.reports.at(node).epoch;
-    });
+    std::set<NodeId> nodes;
+    for (const auto& [node, report] : sight_.reports)
+        if (const auto counted = counted_epochs_.find(node);
+            needs_lookups(report) &&
+            (counted == counted_epochs_.end() || counted->second != report.epoch))
+            nodes.insert(node);
     return nodes;
+}
+
+bool CensusTaker::expects_gaps() const {
+    return std::ranges::any_of(uncounted(),
+                               [this](NodeId node) { return !sight_.reports.at(node).is_whole; });
 }
 
 void CensusTaker::assess_again() {
@@ -182,6 +184,8 @@ node::Spreads CensusTaker::spreads() const { return {assessment_.spreads, unknow
 Status CensusTaker::status() const {
     Status status{.census = assessment_.census, .obstacle = obstacle_};
     if (!fragment_use_of(*access_.catalogue())) return status;
+    // A node that has only restarted gives no reason for a warning.
+    if (!expects_gaps()) status.census.uncounted_nodes.clear();
     if (!count_.flaw.empty()) status.obstacle = count_.flaw;
     status.counted = is_active() && sight_.epochs == count_.sight.epochs && uncounted().empty() &&
                      orders_ == count_.orders;
@@ -211,7 +215,7 @@ bool CensusTaker::is_count_due() const {
     if (now < next_count_ + kRestIfHurried * count_.took) return false;
     if (!uncounted().empty() || !is_recorded_ || has_changed(count_.sight)) return true;
     const bool has_writes = sight_.changes != count_.sight.changes;
-    if (is_hurried_ && has_writes) return true;
+    if (is_hurried_ && (has_writes || census().bytes_left > 0)) return true;
     if (now < next_count_ + kRestPerCount * count_.took) return false;
     return !count_.flaw.empty() ||
            (has_writes && (census().bytes_left > 0 || census().degraded_bytes > 0 ||
@@ -238,7 +242,7 @@ port::Task<> CensusTaker::count() {
     const bool is_ordered = orders_ != count_.orders;
     const bool scrubs = is_scrub_due();
     for (const auto& [node, report] : sight_.reports)
-        if (!report.is_whole || is_ordered || (scrubs && report.is_count_due) ||
+        if (needs_lookups(report) || is_ordered || (scrubs && report.is_count_due) ||
             (sight_.epochs != count_.sight.epochs && to_ask_again_.contains(node)))
             next.asked.insert(node);
     is_hurried_ = false;
@@ -275,8 +279,6 @@ port::Task<> CensusTaker::count() {
         is_recorded_ = (co_await record()).value_or(false);
     }
     is_counting_ = false;
-    // A scrub follows each start of a node, and an operator may be waiting for its result.
-    if (is_active() && results_.empty() && is_scrub_due()) start_count();
     if (is_active() && (!results_.empty() || sight_.epochs != count_.sight.epochs)) co_await look();
 }
 
@@ -295,8 +297,9 @@ port::Task<Result<>> CensusTaker::count_group(GroupId group, Count& count) {
         if (!is_active()) co_return fail(Errc::Cancelled, "this node no longer leads");
         // Another count is needed now, so the scrub gives way.
         if (has_changed(count.sight) && count.orders == count_.orders)
-            std::erase_if(count.asked,
-                          [&count](NodeId node) { return count.sight.reports.at(node).is_whole; });
+            std::erase_if(count.asked, [&count](NodeId node) {
+                return !needs_lookups(count.sight.reports.at(node));
+            });
         const auto page = co_await list_rows(access_, group, *call);
         Result<std::vector<Found>> found;
         if (!page) found = std::unexpected(page.error());

@@ -1,6 +1,6 @@
 // service/fragment/census.h: the state of all stripes, which the leader of `system` knows.
 // 1. A count reads the rows of all stripes, and keeps their shapes. It looks up fragments only on
-//    nodes that are not whole (disks.h), and once an hour on each of the others.
+//    nodes that are not whole (disks.h) or have just started, and once an hour on each other one.
 // 2. Between counts, each node reports the shapes that it writes. So an upload needs no count.
 // 3. The state is known while no node or disk has changed since the last count began. A change does
 //    not end a count, so restarts cannot keep it from finishing.
@@ -55,7 +55,8 @@ public:
 
     // These hold for the last sight, and are empty unless this node is active.
     const Census& census() const { return assessment_.census; }
-    bool has_uncounted() const { return !uncounted().empty(); }
+    // Whether a node is not whole, and is not counted yet.
+    bool expects_gaps() const;
     node::Spreads spreads() const;
     // Has neither disks nor the work of the mender.
     Status status() const;
@@ -87,7 +88,6 @@ private:
     bool is_scrub_due() const;
     bool is_count_due() const;
     void note_gap(NodeId node, uint64_t epoch);
-    void start_count();
     port::Task<> count();
     port::Task<> await_earlier_writes();
     port::Task<Result<>> count_group(GroupId group, Count& count);
@@ -109,7 +109,7 @@ private:
     std::string assessed_;  // what assessment_ depends on
     std::optional<std::string> obstacle_;
     uint64_t orders_ = 0;
-    Instant count_began_, next_count_, next_scrub_;
+    Instant next_count_, next_scrub_;
     bool is_active_ = false, is_counting_ = false, is_hurried_ = false, is_recorded_ = false;
 };
 

@@ -108,7 +108,6 @@ port::Task<Result<>> Disks::recall() {
     const bool is_successor = node::life_of(access_.identity().incarnation) > 0;
     inventory_ = inventory_in(files[1]).value_or(
         Inventory{.has_loss = is_successor, .era = era_of(*access_.catalogue())});
-    inventory_.counted_at = 0;  // files may have gone while the node was stopped
     for (const DiskRecord& record : inventory_.disks) {
         const DiskPtr disk = add(record.path);
         disk->record = record;
@@ -212,6 +211,7 @@ void Disks::take(const ToReport& news) {
     if (news.counted == epoch()) {
         inventory_.has_loss = news.has_gaps;
         inventory_.counted_at = wall_seconds();
+        is_counted_ = true;
         for (const DiskPtr& disk : all_)
             disk->is_needed &= news.has_gaps || disk->works();
     }
@@ -296,7 +296,7 @@ port::Task<Result<>> Disks::admit(DiskPtr disk, port::Mount mount) {
         const std::string folder = folder_named(kTopPrefix, member.node);
         if (disk->was_used || std::ranges::count(disk->foreign, folder) == 0) continue;
         const auto locks = CO_TRY(co_await disk->volume->find(std::vector(1, folder + kLockFile)));
-        if (locks.empty() || access_.shard().disk().lock(disk->path + "/" + locks[0]))
+        if (!locks[0] || access_.shard().disk().lock(disk->path + "/" + folder + kLockFile))
             foreign.push_back(folder);
     }
     const auto refusal = refusal_of(mount, foreign, disk->record);
@@ -312,19 +312,20 @@ port::Task<Result<>> Disks::take_into_use(DiskPtr disk) {
     const port::Mount mount = CO_TRY(mounted);
     disk->space = CO_TRY(co_await volume.space());
     CO_TRY(co_await find_foreign(disk));
-    const auto adoption = CO_TRY(co_await volume.find(std::vector(1, std::string(kAdoptionFile))));
-    if (disk->mark.empty() && adoption.empty()) CO_TRY(co_await admit(disk, mount));
+    const std::vector adoption(1, std::string(kAdoptionFile));
+    const bool is_adopted = CO_TRY(co_await volume.find(adoption))[0].has_value();
+    if (disk->mark.empty() && !is_adopted) CO_TRY(co_await admit(disk, mount));
     if (disk->mark.empty()) CO_TRY(co_await volume.make_folder(top()));
     auto held = CO_TRY(lock(*disk));
     // A disk that has failed must prove that it takes writes. A full one is still read.
-    if (const bool is_new = disk->mark.empty() || !adoption.empty(); is_new || disk->error) {
+    if (const bool is_new = disk->mark.empty() || is_adopted; is_new || disk->error) {
         const Bytes mark =
             is_new ? Bytes::copy(big_endian(access_.shard().entropy().next())) : disk->mark;
         const auto stored = co_await volume.store(top() + kMarkFile, mark);
         if (!stored && (is_new || stored.error().code != Errc::NoSpace)) co_return stored;
         disk->mark = mark;
     }
-    CO_TRY(co_await volume.remove(adoption));
+    if (is_adopted) CO_TRY(co_await volume.remove(adoption));
     CO_TRY(co_await disk->aside.open());
     const size_t folders = CO_TRY(co_await folders_on(disk)).size();
     const auto stamp = co_await volume.load(top() + kStampFile, sizeof(uint64_t));
@@ -584,16 +585,18 @@ port::Task<Result<Bytes>> Disks::find(std::vector<Name> names, DiskPtr except) {
     lookups_.add(names.size());
     for (const DiskPtr& disk : working()) {
         if (disk == except) continue;
-        std::map<std::string, size_t> positions;
+        std::vector<size_t> positions;
         std::vector<std::string> paths;
         for (size_t i = 0; i < names.size(); ++i)
-            if (flags[i] == 0 && !disk->damaged.contains(names[i].fragment.nonce))
-                positions[paths.emplace_back(path_of(names[i]))] = i;
-        const auto found = co_await disk->volume->find(std::move(paths));
-        if (!found && found.error().code != Errc::Limit) note_error(*disk, found.error());
-        if (!found) co_return fail(Errc::Unavailable, found.error().context);
-        for (const std::string& path : *found)
-            flags[positions[path]] = 1;
+            if (flags[i] == 0 && !disk->damaged.contains(names[i].fragment.nonce)) {
+                positions.push_back(i);
+                paths.push_back(path_of(names[i]));
+            }
+        const auto sizes = co_await disk->volume->find(std::move(paths));
+        if (!sizes && sizes.error().code != Errc::Limit) note_error(*disk, sizes.error());
+        if (!sizes) co_return fail(Errc::Unavailable, sizes.error().context);
+        for (size_t i = 0; i < positions.size(); ++i)
+            flags[positions[i]] = (*sizes)[i] >= names[positions[i]].bytes;
     }
     co_return Bytes::copy(flags);
 }
@@ -626,7 +629,7 @@ port::Task<Result<bool>> Disks::overlaps(DiskPtr disk) {
             CO_TRY(stored);
             const auto found = co_await reader->volume->find(paths);
             std::ignore = co_await writer->volume->remove(paths);
-            if (!CO_TRY(found).empty()) co_return true;
+            if (CO_TRY(found)[0]) co_return true;
         }
     }
     co_return false;

@@ -74,7 +74,8 @@ public:
     port::Task<Result<Bytes>> load(Name name, bool only_checks, DiskPtr except = {});
     port::Task<Result<Bytes>> load_from(DiskPtr disk, Name name, bool only_checks = false);
     port::Task<std::optional<Bytes>> load_set_aside(Name name);
-    // Returns a byte for each name, which is 1 if the fragment is here and not known as damaged.
+    // Returns a byte for each name, which is 1 if the fragment is here in its full length, and is
+    // not known as damaged.
     port::Task<Result<Bytes>> find(std::vector<Name> names, DiskPtr except = {});
 
     std::vector<DiskPtr> working() const;
@@ -98,7 +99,9 @@ public:
     // Takes the result of a count, and the progress of a rebuild.
     void take(const ToReport& news);
     bool is_whole() const;
-    // Whether the fragments have not been looked up since the start, or for an hour.
+    // Whether the fragments were looked up since the start, before which the disks were unwatched.
+    bool is_counted() const { return is_counted_; }
+    // Whether they have not been looked up for an hour.
     bool is_count_due() const;
     const Cursor& cursor() const { return inventory_.cursor; }
     bool has_room() const;
@@ -143,6 +146,7 @@ private:
     std::vector<DiskPtr> all_;
     std::set<std::string> writing_;  // paths
     uint64_t epoch_ = 0;
+    bool is_counted_ = false;
     bool is_recalled_ = false, is_following_ = false, is_open_ = false, has_warned_ = false;
 };
 

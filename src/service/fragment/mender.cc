@@ -69,7 +69,7 @@ port::Task<Result<>> Mender::notice_codes() {
 
 port::Task<Result<>> Mender::mend() {
     const Census& census = census_.census();
-    if (census.bytes_left == 0 && !census_.has_uncounted()) {
+    if (census.bytes_left == 0 && !census_.expects_gaps()) {
         if (!std::exchange(mended_, {}).empty()) obstacle_.reset();
         co_return Result<>();
     }

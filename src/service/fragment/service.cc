@@ -127,6 +127,7 @@ port::Task<Result<Bytes>> Service::answer_report(Bytes payload) {
                       .disks = disks_.reports(),
                       .has_reserve = disks_.has_reserve(),
                       .is_whole = disks_.is_whole(),
+                      .is_counted = disks_.is_counted(),
                       .is_count_due = disks_.is_count_due(),
                       .is_mending = keeper_.is_mending(),
                       .cursor = to_hex(members::encode(disks_.cursor()).view())};

@@ -1,5 +1,7 @@
 #include "service/fragment/shapes.h"
 
+#include "core/survival/survival.h"
+
 namespace asterias::fragment {
 namespace {
 
@@ -50,9 +52,9 @@ std::vector<bool> presence_of(const chunk::Stripe& stripe, const Holders& holder
 
 Assessment assess(const Shapes& shapes, const std::map<GroupId, Ground>& grounds,
                   const std::set<NodeId>& uncounted) {
-    Census census;
+    Assessment assessment;
+    Census& census = assessment.census;
     std::set<uint64_t> lacking, unsure, blobs;
-    std::set<std::tuple<std::vector<NodeId>, uint32_t, uint32_t>> spreads;
     for (const auto& [shape, amount] : shapes) {
         const auto ground = grounds.find(shape.group);
         if (ground == grounds.end()) continue;
@@ -60,13 +62,17 @@ Assessment assess(const Shapes& shapes, const std::map<GroupId, Ground>& grounds
         const chunk::Stripe stripe = example_of(shape);
         const std::vector<bool> is_there = presence_of(stripe, holders, shape.lacking);
         const Plan plan = plan_for({.stripe = stripe}, is_there, stripe.wanted, holders, goal);
-        std::vector<NodeId> sure;
+        node::Spread spread{std::string(kLargeFiles), {}, shape.data, plan.promised};
+        std::vector<NodeId>& sure = spread.holders;
+        spread.behind = shape.lacking;
         for (size_t i = 0; const NodeId node : shape.nodes) {
             if (uncounted.contains(node)) unsure.insert(node.value);
             if (!is_there[i++])
                 lacking.insert(node.value);
             else if (!uncounted.contains(node))
                 sure.push_back(node);
+            else
+                spread.behind.push_back(node);
         }
         census.bytes += amount.bytes;
         census.stored_bytes += amount.stored_bytes;
@@ -79,14 +85,12 @@ Assessment assess(const Shapes& shapes, const std::map<GroupId, Ground>& grounds
             census.survives = std::min(census.survives.value_or(UINT64_MAX), margin);
             if (plan.margin < plan.promised) census.degraded_bytes += amount.bytes;
         }
-        spreads.emplace(std::move(sure), shape.data, plan.promised);
+        survival::follow_goal(spread, goal);
+        assessment.spreads.push_back(std::move(spread));
     }
     census.lacking_nodes.assign(lacking.begin(), lacking.end());
     census.uncounted_nodes.assign(unsure.begin(), unsure.end());
     census.unreadable_blobs.assign(blobs.begin(), blobs.end());
-    Assessment assessment{std::move(census)};
-    for (const auto& [holders, needed, promised] : spreads)
-        assessment.spreads.push_back({std::string(kLargeFiles), holders, needed, promised});
     return assessment;
 }
 

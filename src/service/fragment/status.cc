@@ -110,7 +110,10 @@ struct SentSpreads {
     struct One {
         std::vector<NodeId> holders{};
         uint32_t needed = 0, promised = 0;
-        WIRE_FIELDS(holders, needed, promised)
+        std::vector<NodeId> behind{};
+        survival::Domain goal{};
+        bool is_regional = false;
+        WIRE_FIELDS(holders, needed, promised, behind, goal, is_regional)
     };
     std::vector<One> all{};
     std::string unknown{};
@@ -145,7 +148,8 @@ node::Spreads spreads_in(const Status& status) {
 Bytes encode(const node::Spreads& spreads) {
     SentSpreads sent{.unknown = spreads.unknown};
     for (const node::Spread& spread : spreads.all)
-        sent.all.push_back({spread.holders, spread.needed, spread.promised});
+        sent.all.push_back({spread.holders, spread.needed, spread.promised, spread.behind,
+                            spread.goal, spread.is_regional});
     return members::encode(sent);
 }
 
@@ -161,8 +165,14 @@ port::Task<node::Spreads> find_spreads(node::ClusterAccess& access) {
                                     "answered: " +
                                     sent.error().context};
     node::Spreads spreads{.unknown = std::move(sent->unknown)};
-    for (auto& [holders, needed, promised] : sent->all)
-        spreads.all.push_back({std::string(kLargeFiles), std::move(holders), needed, promised});
+    for (SentSpreads::One& one : sent->all)
+        spreads.all.push_back({.what = std::string(kLargeFiles),
+                               .holders = std::move(one.holders),
+                               .needed = one.needed,
+                               .promised = one.promised,
+                               .behind = std::move(one.behind),
+                               .goal = one.goal,
+                               .is_regional = one.is_regional});
     co_return spreads;
 }
 

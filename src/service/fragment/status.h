@@ -32,12 +32,14 @@ struct NodeReport {
     std::vector<DiskReport> disks{};
     // Version 0.4 sends none of the following.
     uint64_t start = 0;  // changes when the node forgets the shapes that it has written
-    uint64_t writes_begun = 0, writes_ended = 0;                       // the latter leaves no gap
-    bool has_reserve = false, is_whole = false, is_count_due = false;  // see disks.h
+    uint64_t writes_begun = 0, writes_ended = 0;  // the latter leaves no gap
+    bool has_reserve = false, is_whole = false, is_counted = false,
+         is_count_due = false;       // see disks.h
     bool is_mending = false;         // it lacks single fragments, and rebuilds them itself
     std::string shapes{}, cursor{};  // encoded, in hexadecimal digits
     JSON_FIELDS(epoch, changes, detours, generation, has_room, disks, start, writes_begun,
-                writes_ended, has_reserve, is_whole, is_count_due, is_mending, shapes, cursor)
+                writes_ended, has_reserve, is_whole, is_counted, is_count_due, is_mending, shapes,
+                cursor)
 };
 
 // The state of all stripes.

@@ -257,17 +257,17 @@ public:
         return threads_.run(
             [whole = root_ + path, bytes, is_new] { return load_first(whole, bytes, is_new); });
     }
-    port::Task<Result<std::vector<std::string>>> find(std::vector<std::string> paths) override {
-        auto job = [root = root_, all = std::move(paths)]() -> Result<std::vector<std::string>> {
-            std::vector<std::string> found;
-            for (const std::string& path : all) {
-                const std::string whole = root + path;
-                if (::access(whole.c_str(), F_OK) == 0)
-                    found.push_back(path);
+    port::Task<Result<Sizes>> find(std::vector<std::string> paths) override {
+        auto job = [root = root_, all = std::move(paths)]() -> Result<Sizes> {
+            Sizes sizes(all.size());
+            for (size_t i = 0; i < all.size(); ++i) {
+                const std::string whole = root + all[i];
+                if (struct stat about{}; ::stat(whole.c_str(), &about) == 0)
+                    sizes[i] = about.st_size;
                 else if (errno != ENOENT)
                     return errno_fail(errno, "look for " + whole);
             }
-            return found;
+            return sizes;
         };
         return threads_.run(std::move(job));
     }

@@ -326,6 +326,13 @@ port::Task<survival::Picture> Assessor::picture_of(Inquiry& inquiry, const Quest
         picture.nodes[member.node] = {member.region, member.zone};
         if (inquiry.statements.contains(member.node)) picture.answering.insert(member.node);
     }
+    // A check of the content names no replica, so its fault may lie with any holder.
+    for (const Ledger ledger = ledger_of(*inquiry.known); const Doubt& doubt : ledger.doubts)
+        if (const std::string name = keyspace_name(*inquiry.known, doubt.group);
+            doubt.replicas.empty() && inquiry.known->of(doubt.group) &&
+            is_asked_for(name, question.keyspace))
+            picture.unknown.push_back("a fault of keyspace " + name +
+                                      " stands until asterias verify no longer finds it");
     // The features would wait for the missing leader, and the answer is unknown in any case.
     if (!survival::leader_among(inquiry.replicas_of(kSystemGroup))) {
         if (picture.unknown.empty())
