@@ -100,7 +100,8 @@ def test_a_site_neither_takes_over_nor_discards_what_it_cannot_serve(start_clust
     site(new, "promote", "--force", "--yes")
     old.revive(first)
     await_phase(old, "fenced")
-    assert site(old, "follow", "--dry-run")["outcome"] == "planned"
+    assert "has no primary" in site(old, "follow", "--dry-run", code=REFUSED)["error"]
+    assert site(old, "follow", "--force", "--dry-run")["outcome"] == "planned"
     new.nodes[0].kill()
     assert "only copy" in site(old, "follow", "--discard", "--yes", code=REFUSED)["error"]
     assert first.call("GET", "kept") == b"1"

@@ -194,11 +194,42 @@ def test_nothing_is_claimed_after_a_start_until_each_fragment_has_its_length(sta
     coded(first)
     upload(first, "k")
     await_well(first)
-    third.kill()
+    asterias(first, "verify")  # so each replica has applied the rows
+    stopped = "--stopped", f"{number_of(first)},{number_of(second)}", "--dry-run"
+    kill_together([first, second])
+    third.terminate()
     os.truncate(fragments(disk(third, "a"))[0], 0)
-    cluster.revive(third)
+    third.start()
+    poll(lambda: b"incomplete" in finished(third, "recover", *stopped).stdout, PATIENCE, "the plan")
+    cluster.revive(first, second)
     asterias(first, "may-stop", number_of(second), code=CHECK_FAILED)
     await_why(first, CHECK_FAILED, "1 MiB of files lack fragments")
+
+
+def test_a_running_node_notices_an_older_copy_and_the_return_of_an_unlisted_disk(start_cluster):
+    node, files = with_file(start_cluster, Cluster(nodes=1), "a")
+    path = disk(node, "a")
+    (stamp,) = poll(lambda: list(path.glob("*/stamp")), PATIENCE, "the stamp")
+    shutil.copytree(path, disk(node, "old"))
+    for folder in range(64):  # so that only the stamp tells the two apart
+        for group in range(1, 20):
+            (disk(node, "old") / stamp.parent.name / f"{group}.{folder}").mkdir(exist_ok=True)
+    earlier = stamp.read_bytes()
+    files |= upload(node, "later")
+    poll(lambda: stamp.read_bytes() != earlier, PATIENCE, "the next stamp")
+    node.stop()
+    path.rename(disk(node, "new"))
+    disk(node, "old").rename(path)
+    node.carry_on()
+    await_why(node, CHECK_FAILED, "4 MiB of files cannot be read")
+
+    shutil.rmtree(path)
+    await_states(node, a="failed")
+    set_disks(node, "b")
+    await_states(node, b="serving")
+    disk(node, "new").rename(path)
+    await_well(node)
+    expect_files(node, files)
 
 
 def test_uploads_look_up_no_fragment(cluster, node):

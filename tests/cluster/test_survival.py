@@ -89,7 +89,7 @@ def test_a_replica_that_stands_in_for_a_missing_one_is_not_removed(cluster: Clus
 def test_an_unavoidable_outage_has_its_own_exit_code(node: Node) -> None:
     await_why(node, DONE, "All is well", "0 disks or nodes")
     assert not told(node, "may-stop", 1, "--wait", code=REFUSED)["waiting_helps"]
-    assert finished(node, "may-stop", 1, "--disk", node.data).returncode == REFUSED
+    assert finished(node, "may-stop", 1, "--directory", node.data).returncode == REFUSED
     allowed = told(node, "may-stop", "self", "--allow-outage")
     assert allowed["outages"] == ["keyspace default", "keyspace system"]
     for words, cause in (
@@ -98,7 +98,7 @@ def test_an_unavoidable_outage_has_its_own_exit_code(node: Node) -> None:
         (["one"], "'one' is not the number of a node"),
         ([7], "there is no node 7"),
         (["--region", "eu"], "no node is in that zone or region"),
-        (["--zone", "a", "--disk", "/mnt"], "--disk needs the number of one node"),
-        ([1, "--disk", "/mnt/typo"], "node 1 has no disk /mnt/typo"),
+        (["--zone", "a", "--directory", "/mnt"], "--directory needs the number of one node"),
+        ([1, "--directory", "/mnt/typo"], "node 1 has no disk /mnt/typo"),
     ):
         assert cause in asterias(node, "may-stop", *words, code=USAGE)

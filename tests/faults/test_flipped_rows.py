@@ -19,16 +19,21 @@ CHECKSUM_MARK = bytes.fromhex("a55cfffe")
 
 
 def change_rows(cluster: Cluster, node: Node, engine: str, change: Callable[[Rows], Rows]) -> None:
-    """Writes the rows that `change` returns, with the engine's own checksums."""
-    stop(cluster, node)
+    """Writes the rows that `change` returns, with the engine's own checksums. If it returns none,
+    the rows are only in the journal so far, and the node runs once more."""
     ldb = ["ldb", f"--db={node.data}/{engine}", "--ignore_unknown_options", "--hex"]
-    lines = subprocess.check_output([*ldb, "scan"], text=True).splitlines()
-    rows = {bytes.fromhex(w[0][2:]): bytes.fromhex(w[-1][2:]) for w in map(str.split, lines)}
-    changed = change(rows)
-    assert changed
-    for key, value in changed.items():
-        subprocess.check_output([*ldb, "put", "0x" + key.hex(), "0x" + value.hex()])
-    cluster.revive(node)
+
+    def is_changed() -> bool:
+        stop(cluster, node)
+        lines = subprocess.check_output([*ldb, "scan"], text=True).splitlines()
+        rows = {bytes.fromhex(w[0][2:]): bytes.fromhex(w[-1][2:]) for w in map(str.split, lines)}
+        changed = change(rows)
+        for key, value in changed.items():
+            subprocess.check_output([*ldb, "put", "0x" + key.hex(), "0x" + value.hex()])
+        cluster.revive(node)
+        return bool(changed)
+
+    poll(is_changed, PATIENCE, "the rows in the engine")
 
 
 def flipped(value: bytes, at: int, bit: int) -> bytes:
@@ -162,8 +167,8 @@ def test_verify_reads_and_compares_the_replicas_of_an_ap_keyspace(shared_cluster
 
     def change_cell(rows: Rows) -> Rows:
         assert result(CHECK_FAILED)[0] == "incomplete"  # the node is down
-        (key,) = (key for key in elements(rows, b"k") if value in rows[key])
-        return {key: flipped(rows[key], rows[key].index(value), 0)}
+        keys = [key for key in elements(rows, b"k") if value in rows[key]]
+        return {key: flipped(rows[key], rows[key].index(value), 0) for key in keys}
 
     change_rows(shared_cluster, victim, "engine", change_cell)
     poll(lambda: result(CHECK_FAILED) == ("faulty", [1, 3], [2]), PATIENCE, "the damage")

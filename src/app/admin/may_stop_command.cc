@@ -54,19 +54,19 @@ AdminReply answer_may_stop(const AdminTarget& target, const Arguments& arguments
     if (has_place != stop.nodes.empty())
         co_return fail(Errc::InvalidArgument,
                        "name either nodes, such as 3 or 1,4, or a place with --zone or --region");
-    if (arguments.has("disk") && stop.nodes.size() != 1)
-        co_return fail(Errc::InvalidArgument, "--disk needs the number of one node");
+    if (arguments.has("directory") && stop.nodes.size() != 1)
+        co_return fail(Errc::InvalidArgument, "--directory needs the number of one node");
     if (has_place)
         stop.nodes = CO_TRY(nodes_in_place(*target.access.catalogue(), arguments.text("region"),
                                            arguments.text("zone")));
     stop.allows_outage = arguments.flag("allow_outage");
     co_return json_or_error(
-        co_await target.cluster.assessor().may_stop(std::move(stop), arguments.text("disk")));
+        co_await target.cluster.assessor().may_stop(std::move(stop), arguments.text("directory")));
 }
 
 void print_stop_verdict(const admin::StopVerdict& verdict, const Arguments& arguments) {
     const std::string subject =
-        (arguments.has("disk") ? "the disk " + arguments.text("disk") + " of " : "") +
+        (arguments.has("directory") ? "the disk " + arguments.text("directory") + " of " : "") +
         (verdict.nodes.size() == 1 ? "node " : "nodes ") +
         join_text(verdict.nodes, ", ", [](uint64_t node) { return std::to_string(node); });
     std::printf(verdict.may_stop ? "Yes: %s may stop now.\n" : "No: %s must not stop now.\n",
@@ -104,31 +104,32 @@ int run_may_stop(Invocation& call) {
 
 AdminCommand may_stop_command() {
     using Type = Parameter::Type;
-    return {.name = "may-stop",
-            .help = "Tell whether nodes, a zone or a disk may stop now while all data is served",
-            .footer =
-                "Exit code 0 if they may stop. Exit code 4 if not now, or if the answer is not "
-                "known yet.\n"
-                "Exit code 5 if some data is never served without them.\n"
-                "Example: asterias may-stop 3 --wait",
-            .parameters =
-                {{.name = "nodes",
-                  .help = "Numbers of nodes, with commas, or `self` for the node that is asked",
-                  .position = "NODES"},
-                 {.name = "disk",
-                  .help = "Only this directory of the node, as its setting data or disks names it"},
-                 {.name = "zone", .help = "All nodes of this zone"},
-                 {.name = "region", .help = "All nodes of this region, or the region of --zone"},
-                 {.name = "allow_outage",
-                  .type = Type::Flag,
-                  .help = "Accept the outage of data that needs each of its nodes, such as a "
-                          "keyspace with one or two replicas"},
-                 {.name = "wait",
-                  .type = Type::Flag,
-                  .help = "Wait until the answer is yes",
-                  .local = true},
-                 timeout_parameter("0", "Seconds to wait with --wait, or 0 for no limit")},
-            .operations = {{.handler = answer_may_stop, .run = run_may_stop}}};
+    return {
+        .name = "may-stop",
+        .help = "Tell whether nodes, a zone or a disk may stop now while all data is served",
+        .footer =
+            "Exit code 0 if they may stop. Exit code 4 if not now, or if the answer is not "
+            "known yet.\n"
+            "Exit code 5 if some data is never served without them.\n"
+            "Example: asterias may-stop 3 --wait",
+        .parameters =
+            {{.name = "nodes",
+              .help = "Numbers of nodes, with commas, or `self` for the node that is asked",
+              .position = "NODES"},
+             {.name = "directory",
+              .help = "Only the disk with this directory, as the setting data or disks names it"},
+             {.name = "zone", .help = "All nodes of this zone"},
+             {.name = "region", .help = "All nodes of this region, or the region of --zone"},
+             {.name = "allow_outage",
+              .type = Type::Flag,
+              .help = "Accept the outage of data that needs each of its nodes, such as a "
+                      "keyspace with one or two replicas"},
+             {.name = "wait",
+              .type = Type::Flag,
+              .help = "Wait until the answer is yes",
+              .local = true},
+             timeout_parameter("0", "Seconds to wait with --wait, or 0 for no limit")},
+        .operations = {{.handler = answer_may_stop, .run = run_may_stop}}};
 }
 
 }  // namespace asterias::app

@@ -20,6 +20,7 @@ struct FragmentUse {
 
 // A call between nodes. Its answer is empty only if the node has all its fragments, on sound disks.
 inline constexpr std::string_view kDiskFaultsCall = "fragment-faults";
+inline constexpr std::string_view kStillCounting = "counting";  // an answer to it
 
 inline std::optional<FragmentUse> fragment_use_of(const Catalogue& catalogue) {
     const Bytes stored = catalogue.section(Section::Fragments);

@@ -410,7 +410,7 @@ Status Core::Impl::status() const {
                                .needs_snapshot = p.needs_snapshot(),
                                .inflight_messages = p.inflight_messages(),
                                .inflight_bytes = p.inflight_bytes(),
-                               .is_blocked = is_blocked(p)});
+                               .is_blocked = is_blocked(p) && heard_lately(p.member().replica)});
     }
     return s;
 }

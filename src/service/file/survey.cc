@@ -280,8 +280,8 @@ std::optional<ContentFault> fault_of(const fragment::Damage& damage) {
     const bool is_mended = damage.rebuilt == damage.fragments;
     return ContentFault{
         "the content of " + amount + (is_mended ? " was" : " is") + " damaged or missing",
-        "All files can still be read. Run asterias verify @files, which rebuilds the fragments. If "
-        "that fails, asterias storage status says why.",
+        "Run asterias verify @files, which rebuilds the fragments and ends this finding. If that "
+        "fails, asterias storage status says why.",
         "", is_mended};
 }
 

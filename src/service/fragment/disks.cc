@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "base/text.h"
+#include "core/catalogue/fragments.h"
 #include "core/placement/fit.h"
 #include "service/fragment/limits.def"
 #include "service/fragment/stripes.h"
@@ -164,6 +165,16 @@ port::Task<Result<>> Disks::store_inventory() {
     co_return Result<>();
 }
 
+// An absent disk that has left the setting may have the only copies. So the node looks for it until
+// a count has found all fragments without it.
+bool Disks::may_return(const Disk& disk) const {
+    const auto shows_it = [&](const DiskPtr& other) {
+        return other->lock && other->mark == disk.record.mark;
+    };
+    return disk.is_needed && !disk.is_readable && fragment_use_of(*access_.catalogue()) &&
+           std::ranges::none_of(all_, shows_it);
+}
+
 port::Task<> Disks::watch() {
     if (std::exchange(is_following_, true)) co_return;
     // A restore or a recovery may have taken the groups back to stripes whose fragments are freed.
@@ -179,7 +190,8 @@ port::Task<> Disks::watch() {
         log_.warn("the inventory of the disks is not stored yet: " + stored.error().context);
     is_following_ = false;
     for (const DiskPtr& disk : std::vector(all_)) {
-        if (disk->error && !disk->is_listed && (!disk->is_readable || disk->is_copied)) {
+        if (disk->error && !disk->is_listed && (!disk->is_readable || disk->is_copied) &&
+            !may_return(*disk)) {
             forget(disk);
         } else if (!disk->is_probed && access_.now() >= disk->next_probe && !access_.closing() &&
                    (followed || disk->was_used)) {
@@ -266,6 +278,10 @@ port::Task<Result<>> Disks::examine(DiskPtr disk) {
         disk->damaged = disk->recorded_damage = nonces_in(list.value_or(Bytes()).view());
         disk->is_copied = false;
     }
+    // An older copy of the disk has its mark too.
+    if (disk->works())
+        if (const uint64_t stamp = CO_TRY(co_await stamp_on(disk)); stamp < disk->record.stamp)
+            disk->lock.reset();
     auto going_on = disk->works() ? tend(disk) : take_into_use(disk);
     co_return co_await std::move(going_on);
 }
@@ -328,20 +344,14 @@ port::Task<Result<>> Disks::take_into_use(DiskPtr disk) {
     if (is_adopted) CO_TRY(co_await volume.remove(adoption));
     CO_TRY(co_await disk->aside.open());
     const size_t folders = CO_TRY(co_await folders_on(disk)).size();
-    const auto stamp = co_await volume.load(top() + kStampFile, sizeof(uint64_t));
-    if (!stamp && stamp.error().code != Errc::NotFound) co_return std::unexpected(stamp.error());
+    const uint64_t stamp = CO_TRY(co_await stamp_on(disk));
     // A pool and its branch show the same files, so each could delete what the other has written.
     for (const DiskPtr& other : all_)
         if (other->lock && other->mark == disk->mark && other->is_listed && disk->is_listed) {
             disk->is_refused = true;
             co_return fail(Errc::Conflict, "it has the same mark as " + other->path);
         }
-    DiskRecord found{disk->record.path,
-                     disk->mark,
-                     mount.present,
-                     disk->foreign,
-                     from_big_endian(stamp.value_or(Bytes()).view()),
-                     folders};
+    DiskRecord found{disk->record.path, disk->mark, mount.present, disk->foreign, stamp, folders};
     const DiskRecord& known = disk->record;
     const bool is_same = found.mark == known.mark;
     const bool has_less = !is_same || found.stamp < known.stamp || found.folders < known.folders;
@@ -360,6 +370,12 @@ port::Task<Result<>> Disks::take_into_use(DiskPtr disk) {
     ++epoch_;
     log_.info("the disk " + disk->path + " is open for the fragments of files");
     co_return Result<>();
+}
+
+port::Task<Result<uint64_t>> Disks::stamp_on(DiskPtr disk) {
+    const auto stamp = co_await disk->volume->load(top() + kStampFile, sizeof(uint64_t));
+    if (!stamp && stamp.error().code == Errc::NotFound) co_return 0;
+    co_return from_big_endian(CO_TRY(stamp).view());
 }
 
 port::Task<Result<>> Disks::tend(DiskPtr disk) {
@@ -568,7 +584,7 @@ port::Task<Result<Bytes>> Disks::load(Name name, bool only_checks, DiskPtr excep
     }
     // The fragment may come back with its disk, so a backup must not leave the chunk out.
     const bool is_certain = std::ranges::all_of(
-        all_, [](const DiskPtr& disk) { return disk->works() || disk->record.is_drained; });
+        all_, [](const DiskPtr& disk) { return disk->works() || !disk->is_listed; });
     co_return fail(is_certain ? Errc::NotFound : Errc::Unavailable,
                    "node " + to_string(access_.self()) + " lacks its fragment");
 }
@@ -704,7 +720,7 @@ bool Disks::has_faults() const {
 std::vector<DiskReport> Disks::reports() const {
     std::vector<DiskReport> all;
     for (const DiskPtr& disk : all_) {
-        if (!disk->lock && !disk->error) continue;
+        if (!disk->lock && !(disk->error && (disk->is_listed || disk->is_readable))) continue;
         const char* state = disk->error        ? "failed"
                             : !disk->is_listed ? "draining"
                             : disk->has_room() ? "serving"

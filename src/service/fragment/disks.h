@@ -4,6 +4,7 @@
 // 2. A disk that fails takes no fragments, and counts as empty, until a probe succeeds again. As
 //    long as it can be read, it is read.
 // 3. A disk that has left the setting is remembered over restarts until it is empty, or copied.
+//    If it is absent, that lasts until its fragments are rebuilt.
 // 4. Each disk has a list of its damaged fragments, so that a restart does not hide them.
 // 5. A disk is known by its mark. Nothing is written to a directory that inventory.h refuses.
 // 6. The node is whole if it has each fragment that it has acknowledged and that is not dead. After
@@ -121,11 +122,13 @@ private:
     port::Task<Result<>> recall();
     port::Task<Result<>> follow_setting();
     port::Task<Result<>> store_inventory();
+    bool may_return(const Disk& disk) const;
     port::Task<> probe(DiskPtr disk);
     port::Task<Result<>> examine(DiskPtr disk);
     port::Task<Result<>> take_into_use(DiskPtr disk);
     port::Task<Result<>> admit(DiskPtr disk, port::Mount mount);
     Result<std::unique_ptr<port::FileLock>> lock(Disk& disk);
+    port::Task<Result<uint64_t>> stamp_on(DiskPtr disk);
     port::Task<Result<>> tend(DiskPtr disk);
     port::Task<Result<>> tend_aside(DiskPtr disk);
     port::Task<> try_write(DiskPtr disk);

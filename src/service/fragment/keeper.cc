@@ -191,6 +191,54 @@ port::Task<std::optional<Bytes>> Keeper::take_back(Name name) {
     co_return content;
 }
 
+port::Task<Result<Bytes>> Keeper::find(std::vector<Name> names) {
+    std::string flags = CO_TRY(co_await disks_.find(names)).str();
+    for (size_t i = 0; i < names.size(); ++i)
+        if (flags[i] == 0 && co_await take_back(names[i]))
+            flags[i] = static_cast<char>(CO_TRY(co_await disks_.find(std::vector(1, names[i])))[0]);
+    co_return Bytes::copy(flags);
+}
+
+// --- counting without a quorum -------------------------------------------------------------------
+
+// A failure may have a cause that passes, so only a success is kept.
+port::Task<std::optional<bool>> Keeper::has_own_fragments(Duration within) {
+    if (!has_own_ && !access_.closing() && !std::exchange(is_counting_, true))
+        access_.scope().spawn("fragment.count_alone", count_alone());
+    for (const Instant end = access_.now() + within;
+         is_counting_ && access_.now() < end && !access_.closing();)
+        co_await access_.pause(milliseconds(10));
+    co_return has_own_ == false ? std::exchange(has_own_, std::nullopt) : has_own_;
+}
+
+port::Task<> Keeper::count_alone() {
+    const std::vector<GroupId> groups = chunk_groups_of(*access_.catalogue());
+    Result<> found;
+    for (size_t i = 0; found && i < groups.size(); ++i)
+        found = co_await find_own(groups[i]);
+    has_own_ = found.has_value();
+    is_counting_ = false;
+}
+
+port::Task<Result<>> Keeper::find_own(GroupId group) {
+    for (std::optional call = chunk::ListRows(); call;) {
+        const kv::Reply reply = CO_TRY(co_await node::ask_own_replica(
+            access_, group, chunk_call(chunk::Call::ListRows, *call)));
+        if (reply.kind != kv::Reply::Kind::Bulk)
+            co_return fail(Errc::Unavailable, reply.text.str());
+        const auto page = CO_TRY(message_in<kv::Page<chunk::Row>>(reply.text));
+        call = call_after(page, *call);
+        std::vector<Name> names;
+        for (const chunk::Row& row : page.items)
+            for (size_t i = 0; row.stripe && i < row.stripe->fragments.size(); ++i)
+                if (row.stripe->fragments[i].node == access_.self())
+                    names.push_back(Chunk{group, row.place}.name_of(*row.stripe, i));
+        if (CO_TRY(co_await find(std::move(names))).view().contains('\0'))
+            co_return fail(Errc::NotFound, "a fragment is missing");
+    }
+    co_return Result<>();
+}
+
 // --- draining ------------------------------------------------------------------------------------
 
 port::Task<> Keeper::run_drains() {

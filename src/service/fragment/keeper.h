@@ -32,6 +32,11 @@ public:
     void note_missing(const Name& name);
     // Returns the fragment if it was set aside, and tries to store it again.
     port::Task<std::optional<Bytes>> take_back(Name name);
+    // Like Disks::find(), but takes back what is missing.
+    port::Task<Result<Bytes>> find(std::vector<Name> names);
+    // Looks up the fragments that this node's own replicas name, for a cluster without a quorum.
+    // Returns whether all are there, or nullopt if the work goes on after `within`.
+    port::Task<std::optional<bool>> has_own_fragments(Duration within);
     // Whether a fragment that a stripe names is missing, and waits for this node to rebuild it.
     bool is_mending() const { return is_mending_; }
 
@@ -56,6 +61,8 @@ private:
     port::Task<Result<std::vector<Name>>> confirm(std::vector<Name> dead, execute::Evidence first);
     port::Task<> withdraw_offer(Name name);
     port::Task<> free_released();
+    port::Task<> count_alone();
+    port::Task<Result<>> find_own(GroupId group);
     port::Task<> run_drains();
     port::Task<Result<>> drain(DiskPtr disk);
     // Returns false if the fragment's two places have proved to be one file.
@@ -76,7 +83,8 @@ private:
     std::map<uint64_t, Instant> offered_since_;  // by nonce
     std::map<uint64_t, Name> missing_;           // by nonce
     std::set<uint64_t> given_up_;                // the nonces whose loss the inventory has
-    bool is_mending_ = false;
+    std::optional<bool> has_own_;                // the result of count_alone()
+    bool is_mending_ = false, is_counting_ = false;
 };
 
 }  // namespace asterias::fragment

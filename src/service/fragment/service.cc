@@ -106,11 +106,7 @@ port::Task<Result<Bytes>> Service::answer_load(Bytes payload) {
 port::Task<Result<Bytes>> Service::answer_find(Bytes payload) {
     auto names = CO_TRY(message_in<Names>(payload)).all;
     if (names.size() > chunk::kRowsOfPage) co_return fail(Errc::InvalidArgument, "too many names");
-    std::string flags = CO_TRY(co_await disks_.find(names)).str();
-    for (size_t i = 0; i < names.size(); ++i)
-        if (flags[i] == 0 && co_await keeper_.take_back(names[i]))
-            flags[i] = static_cast<char>(CO_TRY(co_await disks_.find(std::vector(1, names[i])))[0]);
-    co_return Bytes::copy(flags);
+    co_return co_await keeper_.find(std::move(names));
 }
 
 port::Task<Result<Bytes>> Service::answer_sweep(Bytes payload) {
@@ -137,7 +133,9 @@ port::Task<Result<Bytes>> Service::answer_report(Bytes payload) {
 
 port::Task<Result<Bytes>> Service::answer_faults(Bytes) {
     CO_TRY(co_await disks_.open());
-    co_return Bytes::literal(disks_.has_faults() ? "1" : "");
+    std::optional<bool> has_all = !disks_.has_faults();
+    if (*has_all && !disks_.is_counted()) has_all = co_await keeper_.has_own_fragments(seconds(3));
+    co_return Bytes::literal(!has_all ? catalogue::kStillCounting : *has_all ? "" : "1");
 }
 
 port::Task<Result<Bytes>> Service::answer_status(Bytes payload) {

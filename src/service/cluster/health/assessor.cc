@@ -367,9 +367,11 @@ port::Task<Result<admin::StopVerdict>> Assessor::may_stop(survival::Stop stop, s
         stop.is_further_disk = !is_meant(statement.directory);
         paths.insert(paths.begin(), statement.directory);
         if (std::ranges::none_of(paths, is_meant))
-            co_return fail(Errc::NotFound, "node " + to_string(statement.node) + " has no disk " +
-                                               without_controls(disk) + ". Its settings name " +
-                                               join_text(paths, ", "));
+            co_return fail(
+                Errc::NotFound,
+                "node " + to_string(statement.node) + " has no disk " + without_controls(disk) +
+                    ". Its settings name " + join_text(paths, ", ") +
+                    ". A disk that has left them may go when asterias storage status no longer lists it");
     }
     co_return survival::may_stop(picture, stop);
 }

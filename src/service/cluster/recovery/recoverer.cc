@@ -232,8 +232,10 @@ port::Task<std::optional<std::string>> find_risk_to_files(ClusterAccess& access,
     for (size_t i = 0; i < answers.size(); ++i) {
         if (answers[i] && answers[i]->empty()) continue;
         ++absent;
-        faults += ", and a disk of node " + to_string(survivors[i].node) +
-                  " is faulty or not rebuilt yet";
+        const std::string node = "node " + to_string(survivors[i].node);
+        faults += answers[i] && answers[i]->view() == catalogue::kStillCounting
+                      ? ", and " + node + " is still counting its fragments (ask again later)"
+                      : ", and a disk of " + node + " is faulty, incomplete or not rebuilt yet";
     }
     if (absent <= use->survives) co_return std::nullopt;
     co_return "Large files may be lost for good, because some of them survive the loss of only " +

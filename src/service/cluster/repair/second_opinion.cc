@@ -168,6 +168,17 @@ Result<OpinionRequest> decode_opinion_request(const Bytes& payload) {
     return request;
 }
 
+port::Task<Result<kv::Reply>> ask_own_replica(ClusterAccess& access, GroupId group,
+                                              kv::Command command) {
+    const auto shards = co_await access.status({.group = group});
+    const replica::Status* own = status_of(shards, group);
+    if (!own) co_return fail(Errc::NotFound, "this node has no replica");
+    command.keyspace = catalogue::keyspace_of(group);
+    const OpinionRequest request{access.identity().founding.cluster, group, own->self,
+                                 own->raft.applied, std::move(command)};
+    co_return co_await ask_member(access, access.self(), payload_of(request));
+}
+
 port::Task<Result<std::optional<kv::Reply>>> ask_second_replica(ClusterAccess& access,
                                                                 GroupId group, kv::Command command,
                                                                 execute::Evidence first) {

@@ -13,6 +13,10 @@ namespace asterias::node {
 port::Task<Result<std::optional<kv::Reply>>> ask_second_replica(ClusterAccess& access,
                                                                 GroupId group, kv::Command command,
                                                                 execute::Evidence first);
+// The same on this node's replica, with what it has applied. That needs no leader. Errors: also
+// NotFound, if the node has no replica.
+port::Task<Result<kv::Reply>> ask_own_replica(ClusterAccess& access, GroupId group,
+                                              kv::Command command);
 // A row was unreadable, or two replicas disagreed. Has the replicas of the group compared soon, so
 // that the wrong one is repaired (and stops leading). Cheap to call often, from any node.
 void suspect_replicas(ClusterAccess& access, GroupId group);
