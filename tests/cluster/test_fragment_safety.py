@@ -160,7 +160,7 @@ def test_a_loss_is_known_over_restarts_until_the_rebuild_has_ended(start_cluster
     first, second, third = cluster.nodes
     coded(first, "copies")
     files = upload(first, "k")
-    stamps = poll(lambda: list(disk(third, "a").glob("*/stamp")), PATIENCE, "the stamp")
+    stamps = poll(lambda: list(disk(third, "a").glob("fragments-*/stamp")), PATIENCE, "the stamp")
     inventory = pathlib.Path(third.data, "inventory")
     poll(lambda: inventory.stat().st_mtime > stamps[0].stat().st_mtime, PATIENCE, "its record")
     await_well(first)
@@ -209,7 +209,7 @@ def test_nothing_is_claimed_after_a_start_until_each_fragment_has_its_length(sta
 def test_a_running_node_notices_an_older_copy_and_the_return_of_an_unlisted_disk(start_cluster):
     node, files = with_file(start_cluster, Cluster(nodes=1), "a")
     path = disk(node, "a")
-    (stamp,) = poll(lambda: list(path.glob("*/stamp")), PATIENCE, "the stamp")
+    (stamp,) = poll(lambda: list(path.glob("fragments-*/stamp")), PATIENCE, "the stamp")
     shutil.copytree(path, disk(node, "old"))
     for folder in range(64):  # so that only the stamp tells the two apart
         for group in range(1, 20):

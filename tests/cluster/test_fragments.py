@@ -184,7 +184,7 @@ def test_verify_reads_the_fragments(cluster, node):
     copies[0].write_bytes(good[::-1])
     report = finished(node, "verify", "@files", "--report-only")
     assert report.returncode == CHECK_FAILED and b"1 fragment on node" in report.stdout
-    assert "a fault of keyspace @files" in asterias(node, "may-stop", 2, code=CHECK_FAILED)
+    assert "a fault of keyspace @files" in str(told(node, "may-stop", 2, code=CHECK_FAILED))
     await_census(node, survives=2)
     assert copies[0].read_bytes() != good
     assert "mended: the content of 1 fragment" in asterias(node, "verify", "@files")

@@ -55,11 +55,11 @@ def test_a_second_node_may_stop_only_once_the_first_is_back(start_cluster: Start
     refusal = fetch_json(node.http, f"/v1/may-stop?nodes={two}", SHORT_PATIENCE)
     assert not refusal["may_stop"] and refusal["waiting_helps"]
     assert f"node {three} does not answer" in refusal["obstacles"][0]
-    assert finished(node, "may-stop", two, "--wait", "--timeout", 1).returncode == CHECK_FAILED
+    assert finished(node, "may-stop", two, "--wait", 1).returncode == CHECK_FAILED
 
     assert node.call("SET", "cart:1", "apples") == "OK"
     third.start()
-    assert told(node, "may-stop", two, "--wait")["may_stop"]
+    assert told(node, "may-stop", two, "--wait", PATIENCE)["may_stop"]
     node.kill()
     second.kill()
     poll(lambda: third.call("GET", "cart:1") == b"apples", PATIENCE, "a read at the last node")
@@ -88,7 +88,7 @@ def test_a_replica_that_stands_in_for_a_missing_one_is_not_removed(cluster: Clus
 @pytest.mark.cluster(nodes=1)
 def test_an_unavoidable_outage_has_its_own_exit_code(node: Node) -> None:
     await_why(node, DONE, "All is well", "0 disks or nodes")
-    assert not told(node, "may-stop", 1, "--wait", code=REFUSED)["waiting_helps"]
+    assert not told(node, "may-stop", 1, "--wait", "1h", code=REFUSED)["waiting_helps"]
     assert finished(node, "may-stop", 1, "--directory", node.data).returncode == REFUSED
     allowed = told(node, "may-stop", "self", "--allow-outage")
     assert allowed["outages"] == ["keyspace default", "keyspace system"]

@@ -112,7 +112,7 @@ spec:
                   - sh
                   - -c
                   - >-
-                    until asterias may-stop self --allow-outage --wait --timeout 5;
+                    until asterias may-stop self --allow-outage --wait 5s;
                     do [ $? = 4 ] && getent hosts {{ include "asterias.domain" . }} || exit; done
           {{- end }}
           resources: {{ toJson .Values.resources }}

@@ -82,15 +82,13 @@ void print_stop_verdict(const admin::StopVerdict& verdict, const Arguments& argu
 
 // Each question goes to the same node, which `self` names.
 int run_may_stop(Invocation& call) {
-    const Duration timeout = seconds(call.arguments.number("timeout").value_or(0));
+    const Duration patience = seconds(call.arguments.number("wait").value_or(0));
     const auto began = std::chrono::steady_clock::now();
     for (std::string told;; std::this_thread::sleep_for(kAskAgainAfter)) {
         const std::string body = TRY_OR_EXIT(call.ask());
         const auto verdict = admin::from_text<admin::StopVerdict>(body);
-        const bool is_late =
-            timeout > Duration() && std::chrono::steady_clock::now() - began >= timeout;
-        if (verdict.obstacles.empty() || !verdict.waiting_helps || is_late ||
-            !call.arguments.flag("wait")) {
+        if (verdict.obstacles.empty() || !verdict.waiting_helps ||
+            std::chrono::steady_clock::now() - began >= patience) {
             call.caller.json ? void(std::fputs(body.c_str(), stdout))
                              : print_stop_verdict(verdict, call.arguments);
             return verdict.may_stop ? kDone : verdict.waiting_helps ? kCheckFailed : kRefused;
@@ -111,7 +109,7 @@ AdminCommand may_stop_command() {
             "Exit code 0 if they may stop. Exit code 4 if not now, or if the answer is not "
             "known yet.\n"
             "Exit code 5 if some data is never served without them.\n"
-            "Example: asterias may-stop 3 --wait",
+            "Example: asterias may-stop 3 --wait 10min",
         .parameters =
             {{.name = "nodes",
               .help = "Numbers of nodes, with commas, or `self` for the node that is asked",
@@ -125,10 +123,9 @@ AdminCommand may_stop_command() {
               .help = "Accept the outage of data that needs each of its nodes, such as a "
                       "keyspace with one or two replicas"},
              {.name = "wait",
-              .type = Type::Flag,
-              .help = "Wait until the answer is yes",
-              .local = true},
-             timeout_parameter("0", "Seconds to wait with --wait, or 0 for no limit")},
+              .type = Type::Number,
+              .help = "Wait at most this long for a yes",
+              .local = true}},
         .operations = {{.handler = answer_may_stop, .run = run_may_stop}}};
 }
 

@@ -73,7 +73,7 @@ void declare_parameter(cli::Command& command, const Parameter& parameter, Argume
                               ? command.option<uint32_t>(name, parameter.help)
                               : command.option(name, parameter.help);
     option.then(set).required(parameter.required).by_default(parameter.fallback);
-    if (parameter.name == "timeout") option.time_in(seconds(1));
+    if (parameter.name == "timeout" || parameter.name == "wait") option.time_in(seconds(1));
     if (parameter.type == Type::Size) option.type("SIZE");
     if (parameter.type == Type::Time) option.type("TIME");
     if (parameter.type == Type::Node) option.check(check_node_number, "1-65535");

@@ -16,7 +16,7 @@ from _etcd import b64, serving
 from _programs import needs_sandbox
 from _secure import SecureCluster
 from _sql import PATIENCE, Ledger, Site, ask, at
-from _tap import poll
+from _tap import PATIENCE, poll
 
 pytestmark = [needs_sandbox, pytest.mark.long]
 
@@ -83,7 +83,7 @@ def test_clients_work_and_no_commit_is_lost_with_the_primary():
             refusal = site.run("may-stop", other.number, code=CHECK_FAILED).stdout
             assert "a PostgreSQL server would not be served" in refusal
             roles["primary"].start()
-            site.run("may-stop", other.number, "--wait")
+            site.run("may-stop", other.number, "--wait", PATIENCE)
             assert site.whole()["primary"] is not roles["primary"]
         with site.nodes[0].resp_client() as client:
             ledger.check(client)

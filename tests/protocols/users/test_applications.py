@@ -404,6 +404,7 @@ PAGES: dict[str, Sequence[str]] = {
     **dict.fromkeys("/metrics /metrics/queues /metrics/topics /v1/why /v1/events".split(), ["+"]),
     "/v1/login/oidc": [""],
     "/metrics/why": [""],
+    "/v1/may-stop": ["nodes=1"],
     "/v1/storage": [""],
     "/v1/placement": [""],
     "/v1/dev": [""],

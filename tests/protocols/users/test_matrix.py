@@ -213,6 +213,7 @@ ROUTES = {
     ("GET", "/metrics/why"): USERS,
     ("GET", "/v1/placement"): USERS,
     ("POST", "/v1/placement"): ADMIN,
+    ("GET", "/v1/may-stop"): USERS,
     ("GET", "/v1/storage"): USERS,
     ("POST", "/v1/storage"): ADMIN,
     ("GET", "/v1/transactions"): USERS,
