@@ -130,7 +130,6 @@ class Site:
         """All that `why` says, once it has these words."""
 
         def look():
-            time.sleep(0.3)
             said = self.run("why", code=None).stdout
             return words in " ".join(said.split()) and " ".join(said.split())
 

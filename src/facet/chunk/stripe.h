@@ -67,7 +67,7 @@ struct Row {
     uint64_t bytes = 0, generation = 0;
     std::optional<Stripe> stripe{};
 
-    // Of an unreadable row, only the place is known.
+    // An unreadable row has only its place.
     bool is_readable() const { return generation > 0; }
     WIRE_FIELDS(place, bytes, generation, stripe)
 };

@@ -32,7 +32,7 @@ bool exceeds_reserve(const port::Space& space) {
     return space.available > port::default_reserve(space.total) * 3 / 2;
 }
 
-// What is set aside goes well before any other part of the node finds the disk nearly full.
+// Freed fragments go well before any other part of the node finds the disk nearly full.
 bool needs_room(const Disks::Disk& disk) {
     const port::Space& space = disk.space;
     return disk.has_refused ||

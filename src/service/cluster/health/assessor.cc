@@ -371,7 +371,8 @@ port::Task<Result<admin::StopVerdict>> Assessor::may_stop(survival::Stop stop, s
                 Errc::NotFound,
                 "node " + to_string(statement.node) + " has no disk " + without_controls(disk) +
                     ". Its settings name " + join_text(paths, ", ") +
-                    ". A disk that has left them may go when asterias storage status no longer lists it");
+                    ". A disk that has left them may go when asterias storage status no longer "
+                    "lists it");
     }
     co_return survival::may_stop(picture, stop);
 }
