@@ -335,8 +335,11 @@ port::Task<> FileTrial::change_code(edge::Files& files) {
     if (const auto set = co_await files.ask(call); !set) note(set.error());
 }
 
-std::string FileTrial::await_repairs() {
+void FileTrial::heal() {
     if (audit_.are_swapped()) audit_.swap_disks();
+}
+
+std::string FileTrial::await_repairs() {
     for (const uint32_t machine : running())
         cluster_.process(machine)->use_node(
             [](node::Node& node) { return FragmentAudit::set_disks(node, kSimDisks); });

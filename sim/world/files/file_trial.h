@@ -119,6 +119,7 @@ private:
 
     node::KeyspaceChange creation() const override { return {}; }
     void step() override;
+    void heal() override;
     std::string conclude() override;
 
     void launch(Work work);

@@ -21,7 +21,10 @@ public:
     // Whether all founders serve the keyspace. If they do not, it is ordered.
     virtual bool is_founded();
     void start() { tick(); }
-    void stop() { is_stopped_ = true; }
+    void stop() {
+        is_stopped_ = true;
+        heal();
+    }
     // After everything has healed. Returns what did not come to its end, or an empty text.
     std::string finish();
     // Judges the trial's data in a restored moment, whose instant lies between the two times.
@@ -43,6 +46,8 @@ protected:
     virtual node::KeyspaceChange creation() const = 0;
     // Called at the pace, until the trial is stopped.
     virtual void step() = 0;
+    // Ends the faults of the trial itself.
+    virtual void heal() {}
     virtual std::string conclude() = 0;
     // True for an error that is a command's result, and no refusal.
     virtual bool is_result(std::string_view /*error*/) const { return false; }
