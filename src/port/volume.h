@@ -31,7 +31,7 @@ public:
     virtual Task<Result<>> create(std::string path, Bytes content) = 0;
     // Returns up to that many first bytes of a file.
     virtual Task<Result<Bytes>> load(std::string path, size_t bytes) = 0;
-    // Returns the size of each file, or nullopt if it does not exist.
+    // Returns the size of each file, 0 if it may not be read, or nullopt if it does not exist.
     using Sizes = std::vector<std::optional<uint64_t>>;
     virtual Task<Result<Sizes>> find(std::vector<std::string> paths) = 0;
     virtual Task<Result<std::vector<std::string>>> list(std::string folder) = 0;

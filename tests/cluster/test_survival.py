@@ -1,6 +1,8 @@
 """`why`, `verify`, `may-stop` and the removal of replicas share one answer to the question how many
 more failures the data survives."""
 import json
+import pathlib
+import shutil
 from collections.abc import Callable
 from typing import Any
 
@@ -17,6 +19,7 @@ from _cli import (
     told,
 )
 from _cluster import Cluster, Node, fetch_json, run
+from _fragments import disk, mount, with_file
 from _locks import surely
 from _tap import PATIENCE, SHORT_PATIENCE, poll
 
@@ -47,7 +50,8 @@ def test_a_second_node_may_stop_only_once_the_first_is_back(start_cluster: Start
     assert finished(node, "may-stop", f"{two},{three}").returncode == CHECK_FAILED
 
     third.kill()
-    poll(lambda: finished(node, "may-stop", three).returncode == DONE, PATIENCE, "new leaders")
+    asterias(node, "may-stop", three, "--allow-outage", "--wait", PATIENCE)
+    assert "only copy of the latest writes" in str(told(node, "may-stop", three, code=CHECK_FAILED))
     why = told(node, "why", code=CHECK_FAILED)
     assert margins(why["survival"]) == (1, 0) and not why["survival"]["as_promised"]
     assert [cause["code"] for cause in why["causes"]] == ["node-down"]
@@ -102,3 +106,34 @@ def test_an_unavoidable_outage_has_its_own_exit_code(node: Node) -> None:
         ([1, "--directory", "/mnt/typo"], "node 1 has no disk /mnt/typo"),
     ):
         assert cause in asterias(node, "may-stop", *words, code=USAGE)
+
+
+def test_a_broken_link_and_a_deleted_data_directory_count(start_cluster: Start) -> None:
+    cluster = Cluster()
+    cluster.set_distances(lambda *_: 0)
+    node, second, third = start_cluster(cluster).nodes
+    one, two = number(node), number(second)
+    cluster.set_distances(lambda *ends: 0 if node in ends else None)
+    await_why(node, CHECK_FAILED)
+    poll(lambda: b"are not connected" in finished(node, "may-stop", one).stdout, PATIENCE, "a no")
+    cluster.set_distances(lambda *_: 0)
+    await_why(node, DONE, "All is well")
+    for journal in pathlib.Path(third.data).glob("journal-*"):
+        shutil.rmtree(journal)
+    await_why(node, CHECK_FAILED, f"the data directory of node {number(third)} is gone")
+    asterias(node, "may-stop", two, code=CHECK_FAILED)
+
+
+@pytest.mark.namespaces
+def test_a_directory_stands_for_all_that_lies_on_its_disk(start_cluster: Start) -> None:
+    cluster = Cluster(nodes=1)
+    mount(cluster, "b", "size=1g")
+    node, _ = with_file(start_cluster, cluster, "ab")
+    surely(node, "FILE.DELETE", "b/k")
+    await_why(node, DONE, "All is well")
+
+    def obstacles(name: str) -> str:
+        return finished(node, "may-stop", 1, "--directory", disk(node, name)).stdout.decode()
+
+    assert "keyspace default" in obstacles("a")
+    assert "keyspace @files." in obstacles("b") and "keyspace default" not in obstacles("b")

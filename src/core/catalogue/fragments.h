@@ -22,6 +22,14 @@ struct FragmentUse {
 inline constexpr std::string_view kDiskFaultsCall = "fragment-faults";
 inline constexpr std::string_view kStillCounting = "counting";  // an answer to it
 
+// A call with a directory of the node. Errors: NotFound.
+inline constexpr std::string_view kDiskUseCall = "fragment-disk";
+struct DiskUse {
+    bool has_data_directory = true;  // both lie on one file system
+    std::vector<NodeId> others{};    // these nodes have a folder in the directory too
+    WIRE_FIELDS(has_data_directory, others)
+};
+
 inline std::optional<FragmentUse> fragment_use_of(const Catalogue& catalogue) {
     const Bytes stored = catalogue.section(Section::Fragments);
     if (stored.empty()) return std::nullopt;

@@ -7,7 +7,16 @@
 namespace asterias::survival {
 namespace {
 
-enum class Standing : uint8_t { Silent, Missing, Stopped, Damaged, Unheard, Behind, Counts };
+enum class Standing : uint8_t {
+    Silent,
+    Missing,
+    Stopped,
+    Unwritable,
+    Damaged,
+    Unheard,
+    Behind,
+    Counts
+};
 
 Standing standing_of(const Voter& voter, const Group& group, const Replicas& replicas,
                      const Replica& leader) {
@@ -16,6 +25,7 @@ Standing standing_of(const Voter& voter, const Group& group, const Replicas& rep
     const Replica* own = found->second;
     if (own && own->is_stopped) return Standing::Stopped;
     if (!own || own->replica != voter.replica) return Standing::Missing;
+    if (own->is_unwritable) return Standing::Unwritable;
     if (own->is_damaged) return Standing::Damaged;
     if (!voter.is_heard) return Standing::Unheard;
     if (MUTANT(survival_counts_lagging_replica)) return Standing::Counts;
@@ -28,6 +38,8 @@ Standing standing_of(const Voter& voter, const Group& group, const Replicas& rep
 std::string lack_text(NodeId node, Standing standing) {
     const std::string name = "node " + to_string(node);
     if (standing == Standing::Silent) return name + " does not answer";
+    if (standing == Standing::Unwritable)
+        return "the data directory of " + name + " is gone, or does not take a write in time";
     return "the replica on " + name +
            (standing == Standing::Missing   ? " is not built yet"
             : standing == Standing::Stopped ? " is stopped"

@@ -1,7 +1,7 @@
 // core/survival/groups.h: finds the holders of a Raft group in the reports of its replicas.
 // A replica counts only if all of this holds:
 // 1. Its node answers, and the leader has it as a voter and hears it.
-// 2. It is sound: it is not stopped or damaged, and it lacks no values.
+// 2. It is sound: it is not stopped or damaged, it lacks no values, and its disk takes writes.
 // 3. Its disk has all that the leader had logged when the question began. A new leader may not
 //    know yet how much of that is committed.
 // A witness that counts helps to serve and to keep the latest writes, but it is no holder.
@@ -38,6 +38,7 @@ struct Replica {
     std::vector<Voter> voters{}, outgoing{};
     // In a ring: the other replicas that it reaches, and those that it has yet to be compared with.
     uint64_t peers = 0, uncompared = 0;
+    bool is_unwritable = false;  // the data directory of its node; see Statement
     bool operator==(const Replica&) const = default;
     WIRE_FIELDS(group, replica, is_stopped, is_damaged, last_term, durable, leads_in, last, voters,
                 outgoing, peers, uncompared)

@@ -28,6 +28,8 @@ struct Spread {
 
     // The nodes that answer, and are still getting their share. Those of a group are not listed.
     std::vector<NodeId> behind{};
+    // The nodes that do not answer, and may have taken writes that no other node has.
+    std::vector<NodeId> unheard{};
     std::string lack{};  // says why a node is no holder, such as "node 3 does not answer"
     // Further conditions, under which no write is lost, and under which the data is served.
     std::vector<Need> to_keep{}, to_serve{};

@@ -42,6 +42,30 @@ bool holds_without(const Spread& spread, Harm harm, const std::set<NodeId>& gone
            }) >= 0;
 }
 
+// Names a broken link if none of the remaining voters would reach enough others to be elected.
+std::string cut_without(const Picture& picture, const Spread& spread,
+                        const std::set<NodeId>& gone) {
+    if (!spread.is_raft_group || picture.cuts.empty()) return {};
+    for (Need need : spread.to_serve) {
+        std::erase_if(need.nodes, [&gone](NodeId node) { return gone.contains(node); });
+        std::string cut;
+        const auto can_lead = [&](NodeId one) {
+            return std::cmp_greater_equal(
+                std::ranges::count_if(need.nodes,
+                                      [&](NodeId other) {
+                                          if (!picture.cuts.contains(std::minmax(one, other)))
+                                              return true;
+                                          cut = "nodes " + to_string(other) + " and " +
+                                                to_string(one) + " are not connected";
+                                          return false;
+                                      }),
+                need.count);
+        };
+        if (std::ranges::none_of(need.nodes, can_lead) && !cut.empty()) return cut;
+    }
+    return {};
+}
+
 // Counts the failures of one kind.
 class Counter {
 public:
@@ -207,7 +231,16 @@ std::vector<Shortfall> shortfalls(const Picture& picture) {
             nodes.margin(spread, Harm::Loss) < spread.promised ? Harm::Loss : Harm::Outage;
         const int64_t margin = nodes.margin(spread, harm);
         const int64_t promised = harm == Harm::Loss ? spread.promised : promised_serving(spread);
-        if (margin >= promised) continue;
+        if (margin >= promised) {
+            for (const NodeId node : spread.holders)
+                if (const std::string cut = cut_without(picture, spread, {node});
+                    !cut.empty() && promised_serving(spread) > 0 && found.empty())
+                    found.push_back({&spread, Domain::Node,
+                                     "the failure of node " + to_string(node) +
+                                         " would cause an outage of " + spread.what + ", because " +
+                                         cut});
+            continue;
+        }
         const auto [entry, is_new] = worst.try_emplace(spread.what, found.size(), margin);
         if (!is_new && entry->second.second <= margin) continue;
         if (is_new) found.emplace_back();
@@ -243,6 +276,12 @@ admin::Survival judge(const Picture& picture) {
         out.as_promised = out.reduced.empty();
         out.without_loss = margins_of(picture, Harm::Loss);
         out.without_outage = margins_of(picture, Harm::Outage);
+        for (const Spread& spread : picture.spreads)
+            for (const NodeId node : spread.holders)
+                if (!cut_without(picture, spread, {node}).empty())
+                    for (auto* margin : {&out.without_outage.disks, &out.without_outage.nodes,
+                                         &out.without_outage.zones, &out.without_outage.regions})
+                        if (*margin && (*margin)->failures > 0) *margin = Margin{0, spread.what};
     }
     out.summary = summary_of(out);
     return out;
@@ -258,7 +297,17 @@ admin::StopVerdict may_stop(const Picture& picture, const Stop& stop) {
     std::set<std::string_view> named;
     for (const Spread& spread : picture.spreads) {
         if (stop.is_further_disk && !spread.uses_further_disks) continue;
-        if (holds_without(spread, Harm::Outage, stop.nodes)) continue;
+        for (const NodeId node : spread.unheard)
+            if (stop.nodes.contains(node) && !stop.allows_outage)
+                add_once(verdict.obstacles, "node " + to_string(node) +
+                                                " does not answer, and may have the only copy of "
+                                                "the latest writes of " +
+                                                spread.what);
+        if (holds_without(spread, Harm::Outage, stop.nodes)) {
+            if (const std::string cut = cut_without(picture, spread, stop.nodes); !cut.empty())
+                add_once(verdict.obstacles, "no leader could be elected, because " + cut);
+            continue;
+        }
         const bool is_served = holds_without(spread, Harm::Outage, {});
         const bool is_unavoidable = is_served && promised_serving(spread) == 0 &&
                                     nodes.margin(spread, Harm::Loss) >= spread.promised;

@@ -24,6 +24,7 @@ struct Picture {
     std::set<NodeId> answering{};
     std::vector<Spread> spreads{};
     std::vector<std::string> unknown{};
+    std::set<std::pair<NodeId, NodeId>> cuts{};  // nodes that answer, and are not connected
 
     // Leaves out the holders that do not answer.
     void add(Spreads more);

@@ -233,5 +233,17 @@ TEST(Survival, AMarginIsThatOfTheWorstChoiceOfZones) {
     }
 }
 
+TEST(Survival, ALeaderMustStayWhileItsFollowersCannotReachEachOther) {
+    Picture picture = Raft(3).picture();
+    picture.cuts = {{n2, n3}};
+    EXPECT_FALSE(may_stop(picture, {{n1}}).may_stop);
+    EXPECT_TRUE(may_stop(picture, {{n2}}).may_stop);
+    EXPECT_EQ(judge(picture).without_outage.nodes.value().failures, 0);
+    EXPECT_EQ(shortfalls(picture).size(), 1u);
+    Picture five = Raft(5).picture();
+    five.cuts = picture.cuts;
+    EXPECT_TRUE(may_stop(five, {{n1}}).may_stop && shortfalls(five).empty());
+}
+
 }  // namespace
 }  // namespace asterias::survival

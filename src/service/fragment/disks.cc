@@ -5,7 +5,6 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "base/text.h"
-#include "core/catalogue/fragments.h"
 #include "core/placement/fit.h"
 #include "service/fragment/limits.def"
 #include "service/fragment/stripes.h"
@@ -715,6 +714,27 @@ bool Disks::has_faults() const {
     const auto has_failed = [](const DiskReport& one) { return one.error.has_value(); };
     return !is_whole() || std::ranges::any_of(all_, is_damaged) ||
            std::ranges::any_of(reports(), has_failed);
+}
+
+port::Task<Result<catalogue::DiskUse>> Disks::use_of(std::string path) {
+    const std::string& directory = access_.options().directory;
+    const auto plain = [](std::string_view text) { return wire::strip(text, "/"); };
+    if (plain(path) == plain(directory)) co_return catalogue::DiskUse();
+    if (has_paths() || fragment_use_of(*access_.catalogue())) CO_TRY(co_await open());
+    const auto found =
+        std::ranges::find(all_, plain(path), [&](const DiskPtr& one) { return plain(one->path); });
+    if (found == all_.end())
+        co_return fail(Errc::NotFound, "node " + to_string(access_.self()) + " has no disk " +
+                                           without_controls(path) + ". Its settings name " +
+                                           directory + (has_paths() ? ", " + setting_ : ""));
+    const DiskPtr disk = *found;
+    const auto home = access_.shard().disk().volume({directory, directory});
+    const auto mount = co_await home->mount();
+    catalogue::DiskUse use{!mount || mount->present == disk->record.mount};
+    for (const catalogue::Member& member : access_.catalogue()->nodes)
+        if (std::ranges::count(disk->foreign, folder_named(kTopPrefix, member.node)) > 0)
+            use.others.push_back(member.node);
+    co_return use;
 }
 
 std::vector<DiskReport> Disks::reports() const {

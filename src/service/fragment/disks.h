@@ -15,6 +15,7 @@
 #include <set>
 
 #include "base/log.h"
+#include "core/catalogue/fragments.h"
 #include "service/fragment/aside.h"
 #include "service/fragment/inventory.h"
 #include "service/fragment/status.h"
@@ -111,6 +112,8 @@ public:
     bool is_slow() const;
     bool has_faults() const;
     std::vector<DiskReport> reports() const;
+    // Errors: NotFound, if the node has no such directory.
+    port::Task<Result<catalogue::DiskUse>> use_of(std::string path);
 
 private:
     std::string folder_named(std::string_view prefix, NodeId node) const;

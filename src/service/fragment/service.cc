@@ -46,6 +46,7 @@ Service::Service(node::ClusterServices& cluster, Registry& registry, Log log)
     calls_.add(kReportCall, std::bind_front(&Service::answer_report, this));
     calls_.add(kStatusCall, std::bind_front(&Service::answer_status, this));
     calls_.add(kSpreadsCall, std::bind_front(&Service::answer_spreads, this));
+    calls_.add(catalogue::kDiskUseCall, std::bind_front(&Service::answer_disk, this));
     calls_.add(catalogue::kDiskFaultsCall, std::bind_front(&Service::answer_faults, this));
     cluster.diagnoser().add_source([this] { return findings_of(disks_.reports()); });
     cluster.diagnoser().add_cluster_source([this] { return findings_of(mender_.last_status()); });
@@ -136,6 +137,11 @@ port::Task<Result<Bytes>> Service::answer_faults(Bytes) {
     std::optional<bool> has_all = !disks_.has_faults();
     if (*has_all && !disks_.is_counted()) has_all = co_await keeper_.has_own_fragments(seconds(3));
     co_return Bytes::literal(!has_all ? catalogue::kStillCounting : *has_all ? "" : "1");
+}
+
+port::Task<Result<Bytes>> Service::answer_disk(Bytes path) {
+    const catalogue::DiskUse use = CO_TRY(co_await disks_.use_of(path.str()));
+    co_return members::encode(use);
 }
 
 port::Task<Result<Bytes>> Service::answer_status(Bytes payload) {

@@ -53,6 +53,7 @@ private:
     port::Task<Result<Bytes>> answer_sweep(Bytes payload);
     port::Task<Result<Bytes>> answer_report(Bytes payload);
     port::Task<Result<Bytes>> answer_faults(Bytes payload);
+    port::Task<Result<Bytes>> answer_disk(Bytes path);
     port::Task<Result<Bytes>> answer_status(Bytes payload);
     port::Task<Result<Bytes>> answer_spreads(Bytes payload);
 

@@ -263,7 +263,7 @@ public:
             for (size_t i = 0; i < all.size(); ++i) {
                 const std::string whole = root + all[i];
                 if (struct stat about{}; ::stat(whole.c_str(), &about) == 0)
-                    sizes[i] = about.st_size;
+                    sizes[i] = ::access(whole.c_str(), R_OK) == 0 ? about.st_size : 0;
                 else if (errno != ENOENT)
                     return errno_fail(errno, "look for " + whole);
             }

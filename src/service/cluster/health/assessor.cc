@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "core/catalogue/fragments.h"
 #include "core/catalogue/regions.h"
 #include "core/catalogue/rings.h"
 #include "core/recovery/holdings.h"
@@ -17,6 +18,8 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kStatementAnswerTime = seconds(2);
+// A write's result serves the questions of this time, and the write may take nearly as long.
+constexpr Duration kTrialKept = seconds(2), kTrialTime = milliseconds(1500);
 constexpr Duration kFirstLookPause = milliseconds(10), kLookPauseMost = milliseconds(320);
 
 std::vector<survival::Voter> voters_among(const std::vector<raft::Member>& members,
@@ -103,10 +106,6 @@ std::set<std::set<GroupId>> owner_sets(const ap::Placement& placement) {
     return sets;
 }
 
-std::string_view without_last_slash(std::string_view path) {
-    return path.size() > 1 && path.ends_with('/') ? path.substr(0, path.size() - 1) : path;
-}
-
 bool explains(const Finding& finding, const Spread& spread, survival::Domain domain) {
     if (finding.severity == Severity::Advice) return false;
     if (finding.is(FindingCode::NodeDown) || finding.is(FindingCode::NodeLinkDown) ||
@@ -133,7 +132,8 @@ public:
         const Ledger ledger = ledger_of(*known);
         for (auto& [node, statement] : statements) {
             mark_faulty_replicas(ledger, statement);
-            for (const survival::Replica& replica : statement.replicas) {
+            for (survival::Replica& replica : statement.replicas) {
+                replica.is_unwritable = !statement.is_writable;
                 held_[replica.group][node] = &replica;
                 // Later looks keep this index, which a replica can reach under any load.
                 if (replica.leads_in)
@@ -224,7 +224,10 @@ private:
             for (const GroupId group : owners) {
                 const catalogue::RingCopy& copy = *placement.find(group);
                 const survival::Replica* own = replicas_of(group)[copy.node];
-                if (!own || own->is_stopped || own->is_damaged || is_lost(*known, copy)) {
+                if (!own || own->is_stopped || own->is_damaged || own->is_unwritable ||
+                    is_lost(*known, copy)) {
+                    if (!statements.contains(copy.node) && !is_lost(*known, copy))
+                        spread.unheard.push_back(copy.node);
                     spread.lack = "no sound replica answers on node " + to_string(copy.node);
                     continue;
                 }
@@ -246,22 +249,66 @@ private:
     std::map<std::pair<GroupId, Term>, LogIndex> log_ends_;
 };
 
+namespace {
+
+// An idle node would not notice that its disk hangs, or that its open files are deleted.
+port::Task<Result<>> write_trial(port::Disk& disk, std::string directory) {
+    const auto names = CO_TRY(co_await disk.list(directory));
+    const auto is_journal = [](const std::string& name) { return name.starts_with("journal-"); };
+    if (std::ranges::count(names, kIdentityFile) == 0 || std::ranges::none_of(names, is_journal))
+        co_return fail(Errc::NotFound, directory);
+    const std::string path = directory + "/trial";
+    if (std::ranges::count(names, "trial") > 0) CO_TRY(co_await disk.remove(path));
+    const auto file = CO_TRY(co_await disk.open(path, port::OpenMode::Create));
+    std::vector<Bytes> content{Bytes::literal("\n")};
+    CO_TRY(co_await file->write(0, std::move(content), port::Durability::Synced));
+    co_return co_await disk.remove(path);
+}
+
+}  // namespace
+
+// A full disk and a lack of descriptors have findings of their own.
+port::Task<> Assessor::try_directory() {
+    const auto written = co_await write_trial(access_.shard().disk(), access_.options().directory);
+    was_writable_ =
+        written || written.error().code == Errc::NoSpace || written.error().code == Errc::Limit;
+    next_try_ = trying_since_.value() + kTrialKept;
+    trying_since_.reset();
+}
+
+port::Task<bool> Assessor::is_writable() {
+    if (!trying_since_ && access_.now() >= next_try_ && !access_.closing()) {
+        trying_since_ = access_.now();
+        access_.scope().spawn("node.try_directory", try_directory());
+    }
+    while (trying_since_ && access_.now() < *trying_since_ + kTrialTime && !access_.closing())
+        co_await access_.pause(milliseconds(2));
+    co_return was_writable_ && !trying_since_;
+}
+
 port::Task<Result<Bytes>> Assessor::answer(Bytes payload) {
     wire::Reader in(payload);
     const GroupId only(in.varint());
     if (!in.ok()) co_return fail(Errc::Corrupt, "the request for a node's statement is invalid");
+    const bool writes = co_await is_writable();
     const auto shards = co_await access_.status({.group = only});
     const auto rings = co_await ring_states(access_.first());
     Statement own{access_.identity().founding.cluster, access_.self(),
-                  static_cast<uint64_t>((access_.now() - started_) / milliseconds(1)),
-                  access_.options().directory, access_.options().disks};
+                  static_cast<uint64_t>((access_.now() - started_) / milliseconds(1)), writes};
     const CataloguePtr known = access_.catalogue();
+    const std::vector<NodeId> connected = connected_nodes(shards, access_.self());
+    for (const catalogue::Member& member : known->nodes)
+        if (!std::ranges::binary_search(connected, member.node))
+            own.unreached.push_back(member.node);
     for (const ShardStatus& shard : shards)
         for (const replica::Status& status : shard.groups) {
             survival::Replica& replica = own.replicas.emplace_back(replica_in(status));
             if (const auto state = rings.find(status.group); state != rings.end()) {
                 replica.peers = state->second.peers;
                 replica.uncompared = state->second.uncompared;
+                // The upkeep notices a little later that a node is back.
+                for (const NodeId away : state->second.away)
+                    replica.uncompared += std::ranges::binary_search(connected, away);
             } else if (const auto* k = known->ring_with(catalogue::keyspace_of(status.group))) {
                 // Its upkeep has not begun. At a standby site, the primary writes all replicas.
                 const ap::ViewPtr view = access_.first().rings().view_of(k->id);
@@ -311,6 +358,11 @@ port::Task<> Assessor::inquire(Inquiry& inquiry, const Question& question, Group
         bool may_improve =
             only ? inquiry.add_group(only, trial)
                  : inquiry.add_keyspaces(question.keyspace, access_.first().rings(), trial);
+        for (const auto& [node, statement] : inquiry.statements)
+            for (const NodeId other : statement.unreached)
+                if (inquiry.statements.contains(other)) trial.cuts.insert(std::minmax(node, other));
+        // Nodes that have just started are still connecting.
+        may_improve |= !trial.cuts.empty() && pause < kLookPauseMost;
         for (const Source& source : sources_)
             if (!only && question.keyspace.empty())
                 may_improve |= !source(inquiry.statements).unknown.empty();
@@ -356,23 +408,16 @@ port::Task<Result<admin::StopVerdict>> Assessor::may_stop(survival::Stop stop, s
     Inquiry inquiry;
     const Question question;
     const survival::Picture picture = co_await picture_of(inquiry, question);
-    // If a node does not name its disks, the answer for the whole node is on the safe side.
-    const auto owner = inquiry.statements.find(*stop.nodes.begin());
-    if (!disk.empty() && owner != inquiry.statements.end() && !owner->second.directory.empty()) {
-        const Statement& statement = owner->second;
-        const auto is_meant = [&disk](std::string_view path) {
-            return without_last_slash(path) == without_last_slash(disk);
-        };
-        std::vector<std::string> paths = wire::split_words(statement.disks, ",");
-        stop.is_further_disk = !is_meant(statement.directory);
-        paths.insert(paths.begin(), statement.directory);
-        if (std::ranges::none_of(paths, is_meant))
-            co_return fail(
-                Errc::NotFound,
-                "node " + to_string(statement.node) + " has no disk " + without_controls(disk) +
-                    ". Its settings name " + join_text(paths, ", ") +
-                    ". A disk that has left them may go when asterias storage status no longer "
-                    "lists it");
+    // If the node does not describe its disk, the answer for the whole node is on the safe side.
+    if (const catalogue::Member* owner = inquiry.known->find(*stop.nodes.begin());
+        owner && !disk.empty() && inquiry.statements.contains(owner->node)) {
+        const auto said = co_await access_.call(*owner, catalogue::kDiskUseCall, Bytes::copy(disk),
+                                                kStatementAnswerTime);
+        if (!said && said.error().code == Errc::NotFound) co_return std::unexpected(said.error());
+        if (const auto use = said ? members::decode<catalogue::DiskUse>(*said) : std::nullopt) {
+            stop.is_further_disk = !use->has_data_directory && use->others.empty();
+            stop.nodes.insert(use->others.begin(), use->others.end());
+        }
     }
     co_return survival::may_stop(picture, stop);
 }

@@ -14,10 +14,11 @@ struct Statement {
     ClusterId cluster;
     NodeId node;
     uint64_t up_ms = 0;
-    std::string directory{}, disks{};  // its settings
+    bool is_writable = true;  // its data directory is there, and has just taken a synced write
+    std::vector<NodeId> unreached{};  // the nodes to which it has no connection
     std::vector<survival::Replica> replicas{};
     bool operator==(const Statement&) const = default;
-    WIRE_FIELDS(cluster, node, up_ms, directory, disks, replicas)
+    WIRE_FIELDS(cluster, node, up_ms, is_writable, unreached, replicas)
 };
 
 class Assessor {
@@ -59,8 +60,14 @@ private:
     port::Task<survival::Picture> picture_of(Inquiry& inquiry, const Question& question);
     port::Task<std::optional<Statement>> ask(catalogue::Member member, GroupId only);
 
+    port::Task<bool> is_writable();
+    port::Task<> try_directory();
+
     ClusterAccess& access_;
     const Instant started_;
+    std::optional<Instant> trying_since_;
+    Instant next_try_;
+    bool was_writable_ = true;
     std::vector<Source> sources_;
 };
 
