@@ -582,8 +582,15 @@ port::Task<Result<Bytes>> Disks::load(Name name, bool only_checks, DiskPtr excep
         if (content || content.error().code != Errc::NotFound) co_return content;
     }
     // The fragment may come back with its disk, so a backup must not leave the chunk out.
-    const bool is_certain = std::ranges::all_of(
-        all_, [](const DiskPtr& disk) { return disk->works() || !disk->is_listed; });
+    // The disk may also have gone since its last probe.
+    bool is_certain = true;
+    for (const DiskPtr& disk : std::vector(all_))
+        if (is_certain && disk->is_listed) {
+            Result<Bytes> mark = Bytes();
+            if (disk->works())
+                mark = co_await disk->volume->load(top() + kMarkFile, sizeof(uint64_t));
+            is_certain = disk->works() && mark == disk->mark;
+        }
     co_return fail(is_certain ? Errc::NotFound : Errc::Unavailable,
                    "node " + to_string(access_.self()) + " lacks its fragment");
 }
