@@ -12,7 +12,7 @@ namespace {
 
 using Nodes = std::vector<NodeId>;
 using Pair = std::pair<int64_t, int64_t>;
-constexpr NodeId n1(1), n2(2), n3(3), n4(4), n5(5);
+constexpr NodeId kN1(1), kN2(2), kN3(3), kN4(4), kN5(5);
 
 // Each character is the zone of a node.
 Picture cluster_in(std::string_view zones) {
@@ -31,9 +31,9 @@ struct Raft {
     explicit Raft(uint32_t voters) : group{"keyspace orders", voters, false, {}, LogIndex(9)} {
         for (uint64_t i = 1; i <= voters; ++i) {
             on[NodeId(i)] = {.replica = ReplicaId(i), .last_term = Term(2), .durable = LogIndex(9)};
-            on[n1].voters.push_back({NodeId(i), ReplicaId(i)});
+            on[kN1].voters.push_back({NodeId(i), ReplicaId(i)});
         }
-        on[n1].leads_in = Term(2);
+        on[kN1].leads_in = Term(2);
     }
     Replicas replicas() const {
         Replicas all;
@@ -71,13 +71,13 @@ TEST(Survival, ASoundGroupKeepsThePromiseOfItsSize) {
 
 TEST(Survival, AReplicaCountsOnlyIfItIsSoundAndHasCaughtUp) {
     const std::pair<const char*, void (*)(Raft&)> faults[] = {
-        {"does not answer", [](Raft& r) { r.on.erase(n3); }},
-        {"is stopped", [](Raft& r) { r.on[n3].is_stopped = true; }},
-        {"is damaged or lacks values", [](Raft& r) { r.on[n3].is_damaged = true; }},
-        {"is not built yet", [](Raft& r) { r.on[n3].replica = ReplicaId(7); }},
-        {"does not reach its leader", [](Raft& r) { r.on[n1].voters[2].is_heard = false; }},
-        {"has not caught up", [](Raft& r) { r.on[n3].durable = LogIndex(8); }},
-        {"has not caught up", [](Raft& r) { r.on[n3].last_term = Term(1); }}};
+        {"does not answer", [](Raft& r) { r.on.erase(kN3); }},
+        {"is stopped", [](Raft& r) { r.on[kN3].is_stopped = true; }},
+        {"is damaged or lacks values", [](Raft& r) { r.on[kN3].is_damaged = true; }},
+        {"is not built yet", [](Raft& r) { r.on[kN3].replica = ReplicaId(7); }},
+        {"does not reach its leader", [](Raft& r) { r.on[kN1].voters[2].is_heard = false; }},
+        {"has not caught up", [](Raft& r) { r.on[kN3].durable = LogIndex(8); }},
+        {"has not caught up", [](Raft& r) { r.on[kN3].last_term = Term(1); }}};
     for (const auto& [lack, cause] : faults) {
         Raft raft(3);
         cause(raft);
@@ -85,32 +85,32 @@ TEST(Survival, AReplicaCountsOnlyIfItIsSoundAndHasCaughtUp) {
         const admin::Survival survival = judge(raft.picture());
         EXPECT_FALSE(survival.as_promised);
         EXPECT_TRUE(survival.reduced.at(0).ends_with(std::string("node 3 ") + lack)) << lack;
-        EXPECT_FALSE(may_stop(raft.picture(), {{n2}}).may_stop) << lack;
-        EXPECT_TRUE(may_stop(raft.picture(), {{n3}}).may_stop) << lack;
+        EXPECT_FALSE(may_stop(raft.picture(), {{kN2}}).may_stop) << lack;
+        EXPECT_TRUE(may_stop(raft.picture(), {{kN3}}).may_stop) << lack;
     }
 }
 
 TEST(Survival, ALeaderWhoseDiskLagsDoesNotCount) {
     Raft raft(3);
-    raft.on[n1].durable = LogIndex(8);
-    EXPECT_FALSE(may_stop(raft.picture(), {{n2}}).may_stop);
+    raft.on[kN1].durable = LogIndex(8);
+    EXPECT_FALSE(may_stop(raft.picture(), {{kN2}}).may_stop);
 }
 
 TEST(Survival, AWitnessVotesAndHoldsNoData) {
     Raft raft(3);
     raft.group.wanted = 2;
-    raft.on[n1].voters[2].is_witness = true;
+    raft.on[kN1].voters[2].is_witness = true;
     EXPECT_EQ(raft.margins(), Pair(1, 1));
     EXPECT_TRUE(judge(raft.picture()).as_promised);
-    raft.on.erase(n2);
+    raft.on.erase(kN2);
     EXPECT_EQ(raft.margins(), Pair(0, 0));
 }
 
 TEST(Survival, AChangeOfVotersNeedsBothMajorities) {
     Raft raft(3);
-    raft.on[n1].outgoing = {{n1, ReplicaId(1)}, {n2, ReplicaId(2)}, {n4, ReplicaId(4)}};
-    EXPECT_FALSE(may_stop(raft.picture(), {{n2}}).may_stop);
-    EXPECT_TRUE(may_stop(raft.picture(), {{n3}}).may_stop);
+    raft.on[kN1].outgoing = {{kN1, ReplicaId(1)}, {kN2, ReplicaId(2)}, {kN4, ReplicaId(4)}};
+    EXPECT_FALSE(may_stop(raft.picture(), {{kN2}}).may_stop);
+    EXPECT_TRUE(may_stop(raft.picture(), {{kN3}}).may_stop);
 }
 
 TEST(Survival, TheModeSyncTradesServiceForData) {
@@ -118,9 +118,9 @@ TEST(Survival, TheModeSyncTradesServiceForData) {
     raft.group.waits_for_all = true;
     EXPECT_EQ(raft.margins(), Pair(2, 0));
     EXPECT_TRUE(judge(raft.picture()).as_promised);
-    raft.group.excused = {n3};
+    raft.group.excused = {kN3};
     EXPECT_EQ(raft.margins(), Pair(1, 0));
-    EXPECT_TRUE(may_stop(raft.picture(), {{n3}}).may_stop);
+    EXPECT_TRUE(may_stop(raft.picture(), {{kN3}}).may_stop);
 }
 
 TEST(Survival, TheLatestWritesMayLieOnlyInTheZoneOfAMajority) {
@@ -131,9 +131,9 @@ TEST(Survival, TheLatestWritesMayLieOnlyInTheZoneOfAMajority) {
 
 TEST(Survival, TwoRegionsMayHaveZonesOfTheSameName) {
     Picture picture = Raft(3).picture("aaa");
-    picture.nodes[n1].region = "eu";
-    picture.nodes[n2].region = "us";
-    picture.nodes[n3].region = "asia";
+    picture.nodes[kN1].region = "eu";
+    picture.nodes[kN2].region = "us";
+    picture.nodes[kN3].region = "asia";
     EXPECT_EQ(judge(picture).without_outage.zones->failures, 1);
     EXPECT_EQ(judge(picture).without_outage.regions->failures, 1);
 }
@@ -144,71 +144,71 @@ TEST(Survival, UnknownIsNeverGood) {
     const admin::Survival survival = judge(picture);
     EXPECT_FALSE(survival.known || survival.as_promised || survival.without_loss.nodes);
     EXPECT_TRUE(survival.summary.ends_with(": the fragments are being counted."));
-    EXPECT_FALSE(may_stop(picture, {{n5}, false, true}).may_stop);
+    EXPECT_FALSE(may_stop(picture, {{kN5}, false, true}).may_stop);
     EXPECT_EQ(doubt_about(picture), "the fragments are being counted");
 }
 
 TEST(Survival, OtherDataMustSurviveTheZoneThatTheKeyspacesSurvive) {
     Picture picture = Raft(3).picture("abca");
-    picture.add({{files_on({n1, n2, n3})}});
+    picture.add({{files_on({kN1, kN2, kN3})}});
     EXPECT_TRUE(judge(picture).as_promised);
-    picture.add({{files_on({n1, n2, n4})}});
+    picture.add({{files_on({kN1, kN2, kN4})}});
     EXPECT_EQ(judge(picture).reduced,
               std::vector<std::string>{"the failure of one zone can cause a loss of large files, "
                                        "although the keyspaces survive it"});
     EXPECT_EQ(judge(picture).without_loss.zones->limited_by, "large files");
-    picture.nodes[n2].zone = "a";
+    picture.nodes[kN2].zone = "a";
     EXPECT_TRUE(judge(picture).as_promised);
 }
 
 TEST(Survival, AHolderThatDoesNotAnswerIsLeftOut) {
     Picture picture = cluster_in("---");
-    picture.answering = {n1};
-    picture.add({{files_on({n1, n2, n3})}});
+    picture.answering = {kN1};
+    picture.add({{files_on({kN1, kN2, kN3})}});
     EXPECT_EQ(judge(picture).without_loss.disks->failures, -1);
     EXPECT_EQ(doubt_about(picture), "too few sound copies of large files answer");
-    EXPECT_FALSE(may_stop(picture, {{n3}, false, true}).may_stop);
+    EXPECT_FALSE(may_stop(picture, {{kN3}, false, true}).may_stop);
 }
 
 TEST(Survival, OnlyAnOutageThatWaitingCannotAvoidCanBeAllowed) {
-    const admin::StopVerdict refused = may_stop(Raft(2).picture(), {{n1}});
+    const admin::StopVerdict refused = may_stop(Raft(2).picture(), {{kN1}});
     EXPECT_FALSE(refused.may_stop || refused.waiting_helps);
-    const admin::StopVerdict allowed = may_stop(Raft(2).picture(), {{n1}, false, true});
+    const admin::StopVerdict allowed = may_stop(Raft(2).picture(), {{kN1}, false, true});
     EXPECT_TRUE(allowed.may_stop);
     EXPECT_EQ(allowed.outages, std::vector<std::string>{"keyspace orders"});
-    const admin::StopVerdict two = may_stop(Raft(3).picture(), {{n1, n2}, false, true});
+    const admin::StopVerdict two = may_stop(Raft(3).picture(), {{kN1, kN2}, false, true});
     EXPECT_TRUE(!two.may_stop && two.waiting_helps);
 }
 
 TEST(Survival, AFurtherDiskConcernsOnlyTheDataOnSuchDisks) {
     Picture picture = Raft(1).picture();
     picture.spreads[0].uses_further_disks = false;
-    picture.add({{files_on({n1, n2, n3})}});
-    EXPECT_TRUE(may_stop(picture, {{n1}, true}).may_stop);
-    picture.add({{files_on({n1, n2})}});
-    EXPECT_FALSE(may_stop(picture, {{n1}, true}).may_stop);
+    picture.add({{files_on({kN1, kN2, kN3})}});
+    EXPECT_TRUE(may_stop(picture, {{kN1}, true}).may_stop);
+    picture.add({{files_on({kN1, kN2})}});
+    EXPECT_FALSE(may_stop(picture, {{kN1}, true}).may_stop);
 }
 
 TEST(Survival, OnlyAMinorityOfTheNodesWaitsForItsShare) {
     Picture picture = cluster_in("---");
-    picture.spreads = {{.what = "keyspace cart", .behind = {n3}}};
-    EXPECT_EQ(lack_on(picture, n3), "this node does not have its share of keyspace cart yet");
-    EXPECT_EQ(lack_on(picture, n2), "");
-    picture.spreads.push_back({.what = "large files", .behind = {n2}});
-    EXPECT_EQ(lack_on(picture, n3), "");
+    picture.spreads = {{.what = "keyspace cart", .behind = {kN3}}};
+    EXPECT_EQ(lack_on(picture, kN3), "this node does not have its share of keyspace cart yet");
+    EXPECT_EQ(lack_on(picture, kN2), "");
+    picture.spreads.push_back({.what = "large files", .behind = {kN2}});
+    EXPECT_EQ(lack_on(picture, kN3), "");
 }
 
 TEST(Survival, AGroupGivesUpNoReplicaThatStandsInForAnUnsoundOne) {
     Raft raft(4);
     raft.group.wanted = 3;
-    EXPECT_EQ(raft.obstacle(n2), "");
-    raft.on[n4].is_damaged = true;
-    EXPECT_TRUE(raft.obstacle(n2).starts_with("only 2 of 3 replicas"));
-    EXPECT_EQ(raft.obstacle(n2, true), "");
-    EXPECT_EQ(raft.obstacle(n4), "");
+    EXPECT_EQ(raft.obstacle(kN2), "");
+    raft.on[kN4].is_damaged = true;
+    EXPECT_TRUE(raft.obstacle(kN2).starts_with("only 2 of 3 replicas"));
+    EXPECT_EQ(raft.obstacle(kN2, true), "");
+    EXPECT_EQ(raft.obstacle(kN4), "");
     // The new replica would be a copy of the leader.
-    raft.on[n1].is_damaged = raft.on[n3].is_damaged = true;
-    EXPECT_TRUE(raft.obstacle(n2, true).starts_with("no other replica is sound"));
+    raft.on[kN1].is_damaged = raft.on[kN3].is_damaged = true;
+    EXPECT_TRUE(raft.obstacle(kN2, true).starts_with("no other replica is sound"));
 }
 
 TEST(Survival, AMarginIsThatOfTheWorstChoiceOfZones) {
@@ -235,14 +235,14 @@ TEST(Survival, AMarginIsThatOfTheWorstChoiceOfZones) {
 
 TEST(Survival, ALeaderMustStayWhileItsFollowersCannotReachEachOther) {
     Picture picture = Raft(3).picture();
-    picture.cuts = {{n2, n3}};
-    EXPECT_FALSE(may_stop(picture, {{n1}}).may_stop);
-    EXPECT_TRUE(may_stop(picture, {{n2}}).may_stop);
+    picture.cuts = {{kN2, kN3}};
+    EXPECT_FALSE(may_stop(picture, {{kN1}}).may_stop);
+    EXPECT_TRUE(may_stop(picture, {{kN2}}).may_stop);
     EXPECT_EQ(judge(picture).without_outage.nodes.value().failures, 0);
     EXPECT_EQ(shortfalls(picture).size(), 1u);
     Picture five = Raft(5).picture();
     five.cuts = picture.cuts;
-    EXPECT_TRUE(may_stop(five, {{n1}}).may_stop && shortfalls(five).empty());
+    EXPECT_TRUE(may_stop(five, {{kN1}}).may_stop && shortfalls(five).empty());
 }
 
 }  // namespace

@@ -728,15 +728,15 @@ port::Task<Result<catalogue::DiskUse>> Disks::use_of(std::string path) {
     const auto plain = [](std::string_view text) { return wire::strip(text, "/"); };
     if (plain(path) == plain(directory)) co_return catalogue::DiskUse();
     if (has_paths() || fragment_use_of(*access_.catalogue())) CO_TRY(co_await open());
+    const auto home = access_.shard().disk().volume({directory, directory});
+    const auto mount = co_await home->mount();
     const auto found =
         std::ranges::find(all_, plain(path), [&](const DiskPtr& one) { return plain(one->path); });
     if (found == all_.end())
         co_return fail(Errc::NotFound, "node " + to_string(access_.self()) + " has no disk " +
                                            without_controls(path) + ". Its settings name " +
                                            directory + (has_paths() ? ", " + setting_ : ""));
-    const DiskPtr disk = *found;
-    const auto home = access_.shard().disk().volume({directory, directory});
-    const auto mount = co_await home->mount();
+    const DiskPtr& disk = *found;
     catalogue::DiskUse use{!mount || mount->present == disk->record.mount};
     for (const catalogue::Member& member : access_.catalogue()->nodes)
         if (std::ranges::count(disk->foreign, folder_named(kTopPrefix, member.node)) > 0)

@@ -24,13 +24,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     read_twice(data, decode_scrub_request);
     read_twice(data, decode_scrub_reply);
     read_twice(data, decode_renew_request);
-    (void)decode_opinion_request(data);
+    std::ignore = decode_opinion_request(data);
     catalogue::Catalogue known;
     known.nodes.push_back({.node = NodeId(1)});
     known.sections[catalogue::Section::Scrub] = data;
     Ledger ledger = ledger_of(known);
     ledger.prune(known, {});
     for (const Repair& repair : std::vector(ledger.repairs))
-        (void)ledger.add(repair);
+        std::ignore = ledger.add(repair);
     return 0;
 }
