@@ -1,5 +1,6 @@
 """One replica has a wrong row, and then leads. Nothing is destroyed, and the replica is rebuilt."""
 import os
+import pathlib
 import subprocess
 from collections.abc import Callable
 
@@ -115,6 +116,33 @@ def test_an_append_does_not_spread_a_wrong_start_of_its_partition(shared_cluster
     asterias(first, "verify")
     read = str(surely(first, "TOPIC.READ", "orders", "FROM", 0))
     assert [number for number in range(7) if f"order-{number}" not in read] == []
+    await_rebuild(first, keyspace)
+
+
+def test_a_wrong_row_reaches_neither_a_backup_nor_a_consumer(
+    shared_cluster: Cluster, tmp_path: pathlib.Path
+) -> None:
+    first, victim, _ = shared_cluster.nodes
+    surely(first, "FILE.CREATE", "notes")
+    surely(first, "FILE.PUT", "notes/small", "amount=1000")
+    surely(first, "TOPIC.CREATE", "bills", "PARTITIONS", 1)
+    surely(first, "TOPIC.APPEND", "bills", "amount=1000")
+    keyspaces = {"@files"}
+
+    def change_amount(rows: Rows) -> Rows:
+        found = {key: rows[key] for key in elements(rows, b"") if b"amount=1000" in rows[key]}
+        groups = {int.from_bytes(key[1:5], "big") + 1 for key in found}
+        keyspaces.update(g["keyspace"] for g in first.status()["groups"] if g["group"] in groups)
+        return {key: value.replace(b"=1000", b"=9000") for key, value in found.items()}
+
+    change_rows(shared_cluster, victim, "engine", change_amount)
+    move_leader(victim, "@files")
+    assert finished(first, "backup", tmp_path / "backup").returncode != DONE
+    await_rebuild(first, "@files")
+    change_rows(shared_cluster, victim, "engine/bulk", change_amount)
+    (keyspace,) = keyspaces - {"@files"}
+    move_leader(victim, keyspace)
+    assert "amount=1000" in str(surely(first, "TOPIC.READ", "bills", "FROM", 0))
     await_rebuild(first, keyspace)
 
 

@@ -20,7 +20,17 @@ uint32_t checksum_of_row(std::string_view key, const Bytes& value) {
     return crc32c(value.view(), crc32c(key));
 }
 
+bool ends_with_checksum(const Bytes& stored) {
+    return stored.size() >= kChecksumTrailerBytes && stored.view().ends_with(kChecksumMark);
+}
+
 }  // namespace
+
+bool has_wrong_checksum(std::string_view key, const Bytes& stored) {
+    if (!ends_with_checksum(stored) || MUTANT(facet_checksum_ignored)) return false;
+    const Bytes value = stored.slice(0, stored.size() - kChecksumTrailerBytes);
+    return wire::Reader(stored.suffix(value.size())).u32() != checksum_of_row(key, value);
+}
 
 FacetStore::FacetStore(Run& run, HasChecksum has_checksum)
     : run_(run), has_checksum_(has_checksum), collection_(std::in_place, run, 0, Type::Internal) {
@@ -34,14 +44,9 @@ Bytes FacetStore::stored_head() const {
 }
 
 Bytes FacetStore::checked(std::string_view key, Bytes stored) const {
-    if (!has_checksum_ || stored.size() < kChecksumTrailerBytes ||
-        !stored.view().ends_with(kChecksumMark) || !has_checksum_(key))
-        return stored;
-    Bytes value = stored.slice(0, stored.size() - kChecksumTrailerBytes);
-    if (wire::Reader(stored.suffix(value.size())).u32() != checksum_of_row(key, value) &&
-        !MUTANT(facet_checksum_ignored))
-        throw DamagedRow();
-    return value;
+    if (!has_checksum_ || !ends_with_checksum(stored) || !has_checksum_(key)) return stored;
+    if (has_wrong_checksum(key, stored)) throw DamagedRow();
+    return stored.slice(0, stored.size() - kChecksumTrailerBytes);
 }
 
 Bytes FacetStore::with_checksum(std::string_view key, Bytes value) const {

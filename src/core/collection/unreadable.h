@@ -5,6 +5,8 @@
 
 #include <exception>
 
+#include "base/bytes.h"
+
 namespace asterias::kv {
 
 struct UnreadableValue {};
@@ -14,5 +16,8 @@ struct UnreadableValue {};
 struct DamagedRow : std::exception {
     const char* what() const noexcept override { return "a stored row is damaged"; }
 };
+
+// Requires: the facet gives the row with this own key a checksum (facet_store.h).
+bool has_wrong_checksum(std::string_view key, const Bytes& stored);
 
 }  // namespace asterias::kv

@@ -30,6 +30,11 @@ enum class Table : char {
 };
 using kv::key_of;
 
+// The messages of outboxes decide nothing, so only they have no checksum.
+inline bool has_checksum(std::string_view key) {
+    return !key.starts_with(std::to_underlying(Table::Arrival));
+}
+
 // Returns the number at the end of a key.
 inline uint64_t last_number(std::string_view key) { return from_big_endian(key); }
 inline std::string key_of(const Path& path) {

@@ -7,11 +7,6 @@
 namespace asterias::file {
 namespace {
 
-// The messages of outboxes decide nothing.
-bool has_checksum(std::string_view key) {
-    return !key.starts_with(std::to_underlying(Table::Arrival));
-}
-
 void add_garbage(Store& store, const Extent& extent) {
     const Garbage garbage{store.new_id(), extent, store.now_ms()};
     store.put_as(key_of(Table::Garbage, garbage.number), garbage);

@@ -20,6 +20,8 @@ namespace {
 constexpr size_t kBatchesOfPartition = 2048, kBatchesOfFetch = 16'384;
 // Larger batches are read one by one, which keeps them out of the leader's cache.
 constexpr uint64_t kScannedBatchBytesMax = 16 * 1024;
+// Larger batches lie in packs, whose reads verify a checksum.
+constexpr size_t kRowBatchBytesMax = 1024;
 // A Look starts no further search after it has scanned kSearchBytesMax bytes.
 constexpr uint64_t kSearchBytesMax = 64 * 1024 * 1024, kWorkOfEntry = 256;
 
@@ -49,9 +51,10 @@ Bytes read_batches(const Log& log, std::vector<Entry>& entries, uint64_t bytes) 
     const auto found = scan_batches(log, entries, bytes);
     for (size_t i = 0; i < entries.size(); ++i) {
         try {
-            records::append_at(out,
-                               found.empty() ? log.batch(entries[i]).view() : found[i].value.view(),
-                               entries[i].base());
+            const Bytes batch = found.empty() ? log.batch(entries[i]) : found[i].value;
+            if (batch.size() < kRowBatchBytesMax && !records::is_intact(batch.view()))
+                throw kv::DamagedRow();
+            records::append_at(out, batch.view(), entries[i].base());
         } catch (const kv::UnreadableValue&) {
             entries.resize(i);
         }

@@ -1,9 +1,12 @@
 #include "service/replica/leader/backup_views.h"
 
 #include "base/check.h"
+#include "core/collection/unreadable.h"
 #include "core/store/items.h"
 #include "facet/chunk/stripe.h"
+#include "facet/file/records.h"
 #include "facet/rdb/slice.h"
+#include "facet/topic/store.h"
 #include "service/replica/limits.def"
 #include "service/replica/values/mender.h"
 
@@ -20,6 +23,7 @@ constexpr std::string_view kViewInUse = "TRYAGAIN nothing was done: this view is
 struct ViewedKeyspace {
     KeyspaceId id;
     bool is_retired = false, has_chunks = false;
+    kv::Facet kind = kv::Facet::None;
 };
 
 // Reads the next items of a keyspace. Elements are found through their collection's key, so the
@@ -29,6 +33,7 @@ public:
     Slice(const ViewedKeyspace& viewed, const StandIns& lost)
         : keyspace_(viewed.id),
           has_chunks_(viewed.has_chunks),
+          kind_(viewed.kind),
           lost_(lost),
           next_key_(viewed.is_retired ? kv::script_key(viewed.id, "") : Bytes()) {}
 
@@ -72,6 +77,17 @@ private:
         has_stripes_ |= place && chunk::is_garbled(*place, item.value);
     }
 
+    // A restore would give a wrong row to all replicas.
+    bool is_damaged(const kv::Item& item) const {
+        const std::string_view key = item.key.view();
+        const bool has_topics = kind_ == kv::Facet::Topics || kind_ == kv::Facet::Log;
+        const bool has_checksum = kind_ == kv::Facet::Files
+                                      ? file::has_checksum(key)
+                                      : has_topics && topic::steers_deletions(key);
+        return item.space == kv::Space::Elements && has_checksum &&
+               kv::has_wrong_checksum(key, item.value);
+    }
+
     Result<> add(const port::KeyValue& record) {
         if (lost_.contains(record.key)) {
             left_out_.u8(0).bytes(record.key.suffix(kv::kElementPrefixBytes));
@@ -79,6 +95,7 @@ private:
             return {};
         }
         kv::Item item = TRY(kv::item_of(record.key, record.value));
+        if (is_damaged(item)) return fail(Errc::Corrupt, kv::DamagedRow().what());
         if (has_chunks_) take_from_chunks(item);
         kv::encode(items_, item);
         cost_ += kItemCost;
@@ -134,6 +151,7 @@ private:
 
     const KeyspaceId keyspace_;
     const bool has_chunks_;
+    const kv::Facet kind_;
     bool has_stripes_ = false;
     const StandIns& lost_;
     Bytes next_key_, next_element_;  // engine keys; the second is empty outside a collection
@@ -275,7 +293,8 @@ port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, int64_
     // If the keyspace is unknown here, the gateway still must not pass a stripe on.
     const ViewedKeyspace viewed{
         group_.keyspace, view->is_retired,
-        own ? kv::is_chunks(own->facet()) : group_.parts.bulk_window != nullptr};
+        own ? kv::is_chunks(own->facet()) : group_.parts.bulk_window != nullptr,
+        own ? kv::kind_of(own->facet()) : kv::Facet::None};
     const auto next = std::make_shared<Result<ViewPart>>();
     const Instant began = group_.now();
     for (Detours detours;;) {
