@@ -146,6 +146,27 @@ def test_a_wrong_row_reaches_neither_a_backup_nor_a_consumer(
     await_rebuild(first, keyspace)
 
 
+def test_two_equal_wrong_rows_do_not_outvote_the_right_one(cluster: Cluster) -> None:
+    first, *wrong = cluster.nodes
+    surely(first, "FILE.CREATE", "notes")
+    surely(first, "FILE.PUT", "notes/small", "amount=1000")
+    stop(cluster, *wrong)
+    for node in wrong:
+        ldb = ["ldb", f"--db={node.data}/engine", "--ignore_unknown_options", "--hex"]
+        right, changed = b"=1000".hex().upper(), b"=9000".hex().upper()
+        lines = subprocess.check_output([*ldb, "scan"], text=True).splitlines()
+        ((key, _, value),) = (line.split() for line in lines if right in line)
+        subprocess.check_output([*ldb, "put", key, value.replace(right, changed)])
+    cluster.revive(*wrong)
+
+    def faulty() -> list[int]:
+        (files, *_) = told(first, "verify", "@files", code=CHECK_FAILED)["keyspaces"]
+        return list(files["faulty"])
+
+    assert poll(faulty, PATIENCE, "the verdict") == [2, 3]
+    await_why(first, CHECK_FAILED, "@files", "damaged")
+
+
 def test_a_read_does_not_delete_a_key_for_a_wrong_deadline(shared_cluster: Cluster) -> None:
     first, victim, _ = shared_cluster.nodes
     surely(first, "SET", "session", "open", "EX", 86_400)

@@ -4,6 +4,9 @@
 
 #include "base/hash.h"
 #include "core/catalogue/catalogue.h"
+#include "core/collection/unreadable.h"
+#include "facet/file/records.h"
+#include "facet/topic/store.h"
 #include "service/replica/apply/state.h"
 #include "service/replica/cleanup/garbage_collector.h"
 
@@ -78,6 +81,19 @@ Result<Digest> digest_of(port::EngineSnapshot& view, GroupId group, const SliceB
         }
     }
     return digest;
+}
+
+Result<> check_row(kv::Facet facet, const port::KeyValue& record) {
+    const kv::Facet kind = kv::kind_of(facet);
+    const bool has_topics = kind == kv::Facet::Topics || kind == kv::Facet::Log;
+    if ((!has_topics && kind != kv::Facet::Files) || record.key.size() <= kv::kElementPrefixBytes ||
+        record.key[0] != std::to_underlying(kv::Space::Elements))
+        return {};
+    const std::string_view key = record.key.view().substr(kv::kElementPrefixBytes);
+    if ((has_topics ? topic::steers_deletions(key) : file::has_checksum(key)) &&
+        kv::has_wrong_checksum(key, record.value))
+        return fail(Errc::Corrupt, kv::DamagedRow().what());
+    return {};
 }
 
 Result<Bytes> read_through(port::EngineSnapshot& view, GroupId group, const SliceBounds& slice) {

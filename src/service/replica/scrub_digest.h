@@ -9,6 +9,7 @@
 #include <functional>
 
 #include "base/ids.h"
+#include "core/store/facet.h"
 #include "port/engine.h"
 
 namespace asterias::replica {
@@ -29,6 +30,10 @@ struct Digest {
 // Calls `each`, if it is given, with every record that counts. Errors: those of the view.
 Result<Digest> digest_of(port::EngineSnapshot& view, GroupId group, const SliceBounds& slice,
                          const std::function<void(const port::KeyValue&)>& each = {});
+
+// Errors: Corrupt, if the record has a checksum of its facet, and that is wrong. Such a record must
+// not be copied, and must not count in a vote, because a copy may have given it a majority.
+Result<> check_row(kv::Facet facet, const port::KeyValue& record);
 
 // Reads a slice of everything that the group has in the engine, also what no digest covers. Returns
 // Digest::next. Errors: those of the view, except for a damaged value in a pack. Such damage ends

@@ -103,13 +103,19 @@ port::Task<bool> stores_all_values(NodeShard& home, GroupId group) {
 
 // A false mismatch would discard a good replica, so the snapshot's own log position is checked.
 Result<replica::Digest> digest_at(port::EngineSnapshot& view, const ScrubRequest& request,
-                                  const replica::StandIns& lost) {
+                                  kv::Facet facet, const replica::StandIns& lost) {
     const auto stored = TRY(view.get(replica::applied_key(request.group).view()));
     const auto applied = stored ? replica::decode_applied(*stored) : replica::Applied{};
     if (!applied || applied->index != request.index)
         return fail(Errc::Conflict, "its engine is at another log position");
     replica::ViewWithStandIns readable(view, lost);
-    return replica::digest_of(readable, request.group, request.slice);
+    Result<> checked;
+    auto digest =
+        replica::digest_of(readable, request.group, request.slice, [&](const auto& record) {
+            if (checked) checked = replica::check_row(facet, record);
+        });
+    TRY(checked);
+    return digest;
 }
 
 void append_hex(std::string& out, const Bytes& bytes) {
@@ -195,12 +201,14 @@ port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
     replica::StandIns lost;  // all replicas have the same, so their digests stay comparable
     std::string_view found;
     const catalogue::Keyspace* const keyspace = access_.catalogue()->of(request.group);
-    const bool is_bulk = keyspace && kv::is_bulk(keyspace->facet());
+    const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
+    const bool is_bulk = kv::is_bulk(facet);
     Error error{Errc::Unavailable, "this node is stopping"};
     while (lost.size() <= kLostValuesOfSliceMax && !access_.closing()) {
         auto made = co_await read_view<replica::Digest>(
-            access_.first(), request.group, view, [request, lost](port::EngineSnapshot& frozen) {
-                return digest_at(frozen, request, lost);
+            access_.first(), request.group, view,
+            [request, facet, lost](port::EngineSnapshot& frozen) {
+                return digest_at(frozen, request, facet, lost);
             });
         if (made && made->next.empty() && is_bulk && !access_.closing()) {
             const bool is_stored = co_await on_home_shard<bool>(

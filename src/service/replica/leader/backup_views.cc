@@ -1,13 +1,11 @@
 #include "service/replica/leader/backup_views.h"
 
 #include "base/check.h"
-#include "core/collection/unreadable.h"
 #include "core/store/items.h"
 #include "facet/chunk/stripe.h"
-#include "facet/file/records.h"
 #include "facet/rdb/slice.h"
-#include "facet/topic/store.h"
 #include "service/replica/limits.def"
+#include "service/replica/scrub_digest.h"
 #include "service/replica/values/mender.h"
 
 namespace asterias::replica {
@@ -77,17 +75,6 @@ private:
         has_stripes_ |= place && chunk::is_garbled(*place, item.value);
     }
 
-    // A restore would give a wrong row to all replicas.
-    bool is_damaged(const kv::Item& item) const {
-        const std::string_view key = item.key.view();
-        const bool has_topics = kind_ == kv::Facet::Topics || kind_ == kv::Facet::Log;
-        const bool has_checksum = kind_ == kv::Facet::Files
-                                      ? file::has_checksum(key)
-                                      : has_topics && topic::steers_deletions(key);
-        return item.space == kv::Space::Elements && has_checksum &&
-               kv::has_wrong_checksum(key, item.value);
-    }
-
     Result<> add(const port::KeyValue& record) {
         if (lost_.contains(record.key)) {
             left_out_.u8(0).bytes(record.key.suffix(kv::kElementPrefixBytes));
@@ -95,7 +82,7 @@ private:
             return {};
         }
         kv::Item item = TRY(kv::item_of(record.key, record.value));
-        if (is_damaged(item)) return fail(Errc::Corrupt, kv::DamagedRow().what());
+        TRY(check_row(kind_, record));
         if (has_chunks_) take_from_chunks(item);
         kv::encode(items_, item);
         cost_ += kItemCost;

@@ -5,6 +5,7 @@
 #include "base/checksum/crc32c.h"
 #include "base/checksum/crc32c_combine.h"
 #include "service/replica/apply/state.h"
+#include "service/replica/scrub_digest.h"
 
 namespace asterias::replica {
 namespace {
@@ -168,6 +169,9 @@ port::Task<> SnapshotSender::send_piece() {
             progress_ += took;
         }
         if (ended_ || rewound != rewound_) co_return;
+        for (size_t i = 0; found && i < found->size(); ++i)
+            if (const Result<> checked = check_row(facet_, (*found)[i]); !checked)
+                found = std::unexpected(checked.error());
         if (!found) {
             unreadable_ = found.error();
             stop("it cannot be read: " + found.error().describe());

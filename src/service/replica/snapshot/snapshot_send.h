@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 
+#include "core/store/facet.h"
 #include "port/shard.h"
 #include "port/sync.h"
 #include "service/replica/snapshot/snapshot.h"
@@ -42,6 +43,8 @@ public:
                    SnapshotMessage blank, SnapshotHead head, std::vector<port::Span> spans,
                    std::shared_ptr<port::EngineSnapshot> view, SnapshotSlot slot, Send send);
 
+    // Has the rows checked as those of this facet. Before run().
+    void set_facet(kv::Facet facet) { facet_ = facet; }
     // Lets the peer pull the snapshot. `names` is of the same index as the view. Before run().
     void offer(std::shared_ptr<port::NamedView> names) { names_ = std::move(names); }
     std::shared_ptr<port::NamedView> names() const { return ended_ ? nullptr : names_; }
@@ -108,6 +111,7 @@ private:
     bool is_worth_resuming_ = false;
     std::string why_;
     std::optional<Error> unreadable_;
+    kv::Facet facet_ = kv::Facet::None;
     uint64_t resumed_ = 0;
     Instant heard_, next_ask_, progress_;
     uint64_t rate_ = 0;

@@ -44,6 +44,9 @@ void OutgoingSnapshots::start_snapshot(const raft::SnapshotWanted& wanted) {
         });
     if (!wanted.to.witness && group_.values->is_on())
         sending_[wanted.to.replica]->offer(group_.parts.engine.values()->view());
+    if (const auto known = group_.parts.host.known_catalogue();
+        known && known->find(group_.keyspace))
+        sending_[wanted.to.replica]->set_facet(known->find(group_.keyspace)->facet());
     sending_[wanted.to.replica]->set_rate(rate_for(wanted.to.replica));
     group_.scope.spawn("replica.send_snapshot", send_snapshot(wanted.to.replica));
 }
