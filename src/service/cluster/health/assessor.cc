@@ -20,7 +20,13 @@ namespace {
 constexpr Duration kStatementAnswerTime = seconds(2);
 // A write's result serves the questions of this time, and the write may take nearly as long.
 constexpr Duration kTrialKept = seconds(2), kTrialTime = milliseconds(1500);
+// An idle path may drop large packets unnoticed. So both messages are longer than a jumbo frame.
+constexpr size_t kPaddingBytes = 10'000;
 constexpr Duration kFirstLookPause = milliseconds(10), kLookPauseMost = milliseconds(320);
+
+Bytes padded(const Bytes& message) {
+    return Bytes::copy(message.str() + std::string(kPaddingBytes, 0));
+}
 
 std::vector<survival::Voter> voters_among(const std::vector<raft::Member>& members,
                                           const std::vector<raft::Status::Peer>& peers) {
@@ -315,12 +321,12 @@ port::Task<Result<Bytes>> Assessor::answer(Bytes payload) {
                 replica.uncompared = !view || !view->is_read_only;
             }
         }
-    co_return members::encode(own);
+    co_return padded(members::encode(own));
 }
 
 port::Task<std::optional<Statement>> Assessor::ask(catalogue::Member member, GroupId only) {
-    const auto said =
-        co_await access_.call(member, kStatement, members::encode(only), kStatementAnswerTime);
+    const auto said = co_await access_.call(member, kStatement, padded(members::encode(only)),
+                                            kStatementAnswerTime);
     std::optional<Statement> statement;
     if (said) {
         statement = members::decode<Statement>(*said);
