@@ -108,3 +108,18 @@ def test_interrupted_copy() -> None:
             standby.start()
         site.whole()
         assert "single user mode" not in log_of(site, standby)
+
+
+def test_pages() -> None:
+    """`why` names a replica on which a query has met a damaged page."""
+    with Site(Cluster(nodes=1)) as site:
+        url = site.create("shop", "--memory", "512MiB", "--copies", "1")
+        ask(url, "create table paid as select generate_series(1, 2000)")
+        (file,) = ask(url, "select pg_relation_filepath('paid')")
+        site.run("sql", "restart", "shop")  # which writes the pages, and empties the cache
+        with (folder_of(site.cluster.nodes[0]) / "postgres" / file).open("r+b") as table:
+            table.seek(16_000)
+            table.write(b"rotten")
+        with pytest.raises(psycopg2.Error, match="invalid page"):
+            ask(url, "select count(*) from paid")
+        site.finding("have a wrong checksum")

@@ -19,6 +19,9 @@ ARCHIVER_FAILS = """
     select last_failed_time > coalesce(last_archived_time, '-infinity')
         and exists (select from pg_ls_archive_statusdir() where name like '%.ready')
     from pg_stat_archiver"""
+DAMAGED_DATABASES = """
+    select coalesce(datname, 'the shared tables') from pg_stat_database
+    where checksum_failures > 0"""
 ARCHIVER_IS_LATE = """
     select from pg_ls_archive_statusdir()
     where name like '%%.ready' and modification < now() - %s * interval '1 second' limit 1"""
@@ -140,3 +143,17 @@ def watch_archive(state: State) -> None:
             check_archiver(postgres)
             if postgres.run(ARCHIVER_IS_LATE, FLUSH_SECONDS):
                 raise Refusal("the archive is more than ten minutes behind")
+
+
+def watch_pages(state: State) -> None:
+    """PostgreSQL counts the damaged pages that queries and base backups have met."""
+    if state.role == "starting":
+        return
+    with Postgres(state.home) as postgres:
+        names = [name for (name,) in postgres.run(DAMAGED_DATABASES)]
+    if names:
+        raise Refusal(
+            f"pages of {', '.join(names)} have a wrong checksum. Switch to another replica and "
+            "check this disk, or restore the server. Afterwards, select pg_stat_reset() in that "
+            "database ends this finding"
+        )

@@ -121,6 +121,7 @@ def begin_duties(state: State, rebuilder: rebuilding.Rebuilder) -> None:
     repeat(state, "names", "cannot register a database", 10, lambda: placing.list_databases(state))
     repeat(state, "backup", "cannot make a base backup", 10, stored.run)
     repeat(state, "archive", "cannot archive its WAL", 5, lambda: backups.watch_archive(state))
+    repeat(state, "pages", "fails the check of its pages", 5, lambda: backups.watch_pages(state))
     repeat(state, "refill", "does not follow the primary", rebuilding.LOOK_SECONDS, rebuilder.run)
     repeat(state, "slots", "cannot keep its replication slots", 5, lambda: slots.watch(state))
     repeat(state, "impostors", "cannot check its WAL senders", 0.5, confirming.Impostors(state).run)
