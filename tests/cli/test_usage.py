@@ -13,7 +13,7 @@ pytestmark = pytest.mark.usefixtures("workdir")
 # Each command line is followed by parts of its error.
 WRONG_USAGE = [
     ("", "subcommand"),
-    ("nonsense", "subcommands are: init serve config check-config apply secure user profile audit"),
+    ("nonsense", "subcommands are: init serve config check-config apply upgrade secure user"),
     ("statsu", "Did you mean status?", "The subcommands are: init"),
     ("kv gte", "Did you mean get?", "The subcommands are: get put del scan watch"),
     ("kv set k v", "Did you mean put?"),

@@ -16,7 +16,7 @@ from _etcd import b64, serving
 from _programs import needs_sandbox
 from _secure import SecureCluster
 from _sql import PATIENCE, Ledger, Site, ask, at
-from _tap import PATIENCE, poll
+from _tap import poll
 
 pytestmark = [needs_sandbox, pytest.mark.long]
 
