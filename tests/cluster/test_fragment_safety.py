@@ -244,6 +244,18 @@ def test_uploads_look_up_no_fragment(cluster, node):
     assert [one.metric(LOOKUPS) for one in cluster.nodes] == before
 
 
+def test_two_spellings_of_a_zone_are_named_until_one_is_corrected(start_cluster):
+    cluster = Cluster()
+    for node, zone in zip(cluster.nodes, ["rack-1", "rack-2", "Rack_1"]):
+        node.options = [*node.options, "--zone", zone]
+    first, _, third = start_cluster(cluster).nodes
+    await_why(first, CHECK_FAILED, "rack-1", "Rack_1", "count as two zones")
+    third.kill()
+    third.options[-1] = "rack-3"
+    cluster.revive(third)
+    await_well(first)
+
+
 def test_fragments_return_to_their_zones(start_cluster):
     cluster = Cluster()
     for node, zone in zip(cluster.nodes, "abc"):

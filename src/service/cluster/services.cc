@@ -3,6 +3,7 @@
 #include "service/cluster/health/modes.h"
 #include "service/cluster/keyspaces/mode_change.h"
 #include "service/cluster/regions/distances.h"
+#include "service/cluster/regions/goals.h"
 #include "service/node/shard/node_shard.h"
 #include "wire/text.h"
 #include "wire/writer.h"
@@ -54,6 +55,8 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
     diagnoser_.add_source([this] { return usage_.findings(); });
     diagnoser_.add_source([this] { return mover_.findings(); });
     diagnoser_.add_source([this] { return findings_of_distances(access_); });
+    diagnoser_.add_source(
+        [this] { return findings_of_zone(*access_.catalogue(), access_.self()); });
 }
 
 void ClusterServices::add_calls(CallTable& calls) {

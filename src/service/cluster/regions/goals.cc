@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "core/catalogue/applications.h"
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/regions.h"
@@ -232,6 +233,29 @@ std::vector<admin::RegionCost> costs_of(const ClusterView& seen, std::string_vie
         }
     }
     return costs;
+}
+
+std::vector<Finding> findings_of_zone(const catalogue::Catalogue& known, NodeId self) {
+    const auto plain = [](std::string_view zone) {
+        std::string name = lower_case(zone);
+        std::ranges::replace_if(name, [](char c) { return c == '_' || c == '.'; }, '-');
+        return name;
+    };
+    const catalogue::Member* const own = known.find(self);
+    if (!own) return {};
+    for (const catalogue::Member& other : known.nodes) {
+        if (other.node >= self || !other.active() || other.region != own->region) continue;
+        if (other.zone == own->zone || plain(other.zone) != plain(own->zone)) continue;
+        return {{FindingCode::ZonesAlike,
+                 self,
+                 {},
+                 "",
+                 "the zones " + other.zone + " and " + own->zone +
+                     " count as two zones that fail independently",
+                 "If they are one zone, restart its nodes with the same --zone, one by one. "
+                 "Otherwise, give them names that differ more."}};
+    }
+    return {};
 }
 
 }  // namespace asterias::node

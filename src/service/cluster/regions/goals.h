@@ -10,6 +10,8 @@ namespace asterias::node {
 admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& options);
 // Returns one finding for each goal that is not met.
 std::vector<Finding> findings_of_goals(const ClusterView& seen, const BalanceOptions& options);
+// Returns a finding if a node with a lower number spells the zone of this node in another way.
+std::vector<Finding> findings_of_zone(const catalogue::Catalogue& known, NodeId self);
 // Returns the costs of the slowest partition for each region. The result is empty if the cluster
 // has one region, if a partition has no leader, and for the mode ap.
 std::vector<admin::RegionCost> costs_of(const ClusterView& seen, std::string_view keyspace);
