@@ -48,7 +48,7 @@ private:
     std::vector<GroupId> groups_;  // that get flipped bits
     bool is_flipped_ = false;
     uint64_t serial_ = 0;
-    // What was acknowledged, and has not been deleted.
+    // The files that a node has acknowledged, and that no client has deleted.
     std::map<std::pair<std::string, std::string>, Bytes> files_;
     std::string unreadable_;  // a file that the last read has missed
     std::vector<topic::Topic> topics_;

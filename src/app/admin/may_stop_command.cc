@@ -109,6 +109,7 @@ AdminCommand may_stop_command() {
             "Exit code 0 if they may stop. Exit code 4 if not now, or if the answer is not "
             "known yet.\n"
             "Exit code 5 if some data is never served without them.\n"
+            "A yes reserves nothing, so let only one script stop nodes at a time.\n"
             "Example: asterias may-stop 3 --wait 10min",
         .parameters =
             {{.name = "nodes",

@@ -232,7 +232,7 @@ bool Core::Impl::is_blocked(const Progress& p) const {
     const auto& breaks = p.breaks();
     if (!breaks || config.delivery_patience == Duration{}) return false;
     if (breaks->last - breaks->first >= config.delivery_patience) return true;
-    // What is committed may be unloaded, and counts as one full request.
+    // The leader may have unloaded committed entries, so it counts them as one full request.
     const size_t bytes = p.match() < commit
                              ? config.append_bytes_max
                              : std::min(leading()->uncommitted_bytes, config.append_bytes_max);
@@ -260,10 +260,11 @@ void Core::Impl::check_delivery() {
     yields = true;
 }
 
-// With a hanging disk its own vote could not become durable: asking would only raise terms. With a
-// stalled state it could lead and not serve, but its log may be the only complete one: so it asks,
-// if nobody else has won meanwhile, and as leader brings the others up to date. So does a witness,
-// and a leader whose entries did not arrive: its log is the longest, so it would win again.
+// A replica with a hanging disk cannot store its own vote, so its campaign would only raise terms.
+// A replica with a stalled state could lead but not serve, yet its log may be the only complete
+// one. It therefore campaigns only if no other replica has won meanwhile, and then brings the
+// others up to date. A witness waits in the same way. So does a former leader whose entries did not
+// arrive, because its log is the longest and it would win again.
 bool Core::Impl::lets_others_go_first() {
     constexpr unsigned kPatience = 4;
     if (alone()) return false;

@@ -1,5 +1,5 @@
 // The payloads of `scrub`, `renew` and `opinion`, and a ledger, from a peer that says anything.
-// What is read can be written, and is read again as the same.
+// If a payload decodes, then encoding and decoding it again must give the same value.
 #include <cstdlib>
 
 #include "service/cluster/repair/ledger.h"
