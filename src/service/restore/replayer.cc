@@ -115,6 +115,7 @@ public:
 
     std::optional<Found> last_whole;  // the last moment on the way that the wish allows
     std::string loss;                 // the first file that was lost after it
+    std::optional<int64_t> next_ms;   // the label of the first moment after it
 
 private:
     struct File {
@@ -220,13 +221,16 @@ private:
             TRY(apply(run));
         const Wish& wish = options_.wish;
         for (const stream::Moment& moment : segment.moments) {
+            const bool is_later = !last_whole || moment.number > last_whole->moment.number;
+            if (is_later && !next_ms) next_ms = moment.label_ms;
             if (moment.number >= target_.moment.number || !is_whole(moment) ||
                 moment.label_ms > wish.to_ms.value_or(INT64_MAX))
                 continue;
             loss.clear();
-            if ((wish.allows_inexact || moment.is_exact()) &&
-                (!last_whole || moment.number > last_whole->moment.number))
+            if (is_later && (wish.allows_inexact || moment.is_exact())) {
                 last_whole = Found{moment, segment.name, segment.lineage};
+                next_ms.reset();
+            }
         }
         return {};
     }
@@ -266,8 +270,9 @@ private:
 // Why a replay has not reached its moment.
 struct Shortfall {
     std::optional<Found> last_whole{};
-    std::string loss{};          // a file that is missing or damaged
-    int64_t next_backup_ms = 0;  // when the first backup after the moment was finished, or 0
+    std::optional<int64_t> next_ms{};  // the label of the first moment after that one
+    std::string loss{};                // a file that is missing or damaged
+    int64_t next_backup_ms = 0;        // when the first backup after the moment was finished, or 0
     bool has_backup = false;
 
     // Returns the error again, unless it is the loss of a file.
@@ -351,7 +356,10 @@ port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Eng
             if (result.loss.empty()) result.loss = shortfall.loss;
             co_return std::nullopt;
         }
-        if (!shortfall.last_whole) shortfall.last_whole = std::move(replay.last_whole);
+        if (!shortfall.last_whole) {
+            shortfall.last_whole = std::move(replay.last_whole);
+            shortfall.next_ms = replay.next_ms;
+        }
         if (shortfall.loss.empty()) shortfall.loss = std::move(replay.loss);
         // A later backup may lack a group that has ended since the moment.
         if (backup->finished_ms <= target.moment.label_ms) break;
@@ -408,10 +416,14 @@ port::Task<Result<Replayed>> replay(Reader& reader, port::Engine& engine, Replay
         if (replays == kReplaysMost) co_return not_restorable(target, *shortfall);
         const bool has_new = CO_TRY(co_await reader.list_again(history, target.segment.number));
         if (has_new) continue;
+        if (!shortfall->last_whole) co_return not_restorable(target, *shortfall);
         // Its label may be later than that of the latest moment, if the clocks have gone back.
-        if (!shortfall->last_whole ||
-            shortfall->last_whole->moment.label_ms < wanted_ms - kDistanceMsMax)
-            co_return not_restorable(target, *shortfall);
+        int64_t from_ms = shortfall->last_whole->moment.label_ms;
+        // After a gap, moments are stored just before the backup that they need. If the cluster
+        // ends between the two, its latest moment is still the one before the gap.
+        if (!options.wish.to_ms && shortfall->loss.empty())
+            from_ms = std::max(from_ms, shortfall->next_ms.value_or(from_ms));
+        if (from_ms < wanted_ms - kDistanceMsMax) co_return not_restorable(target, *shortfall);
         result.notes.push_back(not_restorable(target, *shortfall).error().context);
         if (result.loss.empty()) result.loss = shortfall->loss;
         target = *shortfall->last_whole;

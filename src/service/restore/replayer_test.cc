@@ -267,6 +267,22 @@ TEST_F(Replaying, TheMomentBeforeAGapIsTheLatestAlsoIfTheClocksHaveGoneBack) {
     EXPECT_FALSE(notes[0].contains("next backup")) << notes[0];
 }
 
+// A backup's first moments reach the store before its description.
+TEST_F(Replaying, TheMomentBeforeALongGapIsTheLatestUntilTheNextBackupIsStored) {
+    count_to(5);
+    skew_ms_ = 3'600'000;
+    append(kFirst, set(kFirst, "n", "never shipped"));
+    ++shipped_[kFirst];
+    count_to(7);
+    const auto restored = restore();
+    ASSERT_TRUE(restored) << restored.error().context;
+    EXPECT_EQ(restored->notes.size(), 1u);
+    EXPECT_EQ(value_of(), "5");
+    EXPECT_FALSE(restore({3'607'000}));
+    count_to(40);
+    EXPECT_FALSE(restore()) << "by now, the description must have been lost";
+}
+
 TEST_F(Replaying, ALostSegmentDoesNotEmptyAKeyspaceOfTheModeAp) {
     const catalogue::RingCopy copy{KeyspaceId(4), NodeId(1)};
     known_.level = kv::Level::Packs;
