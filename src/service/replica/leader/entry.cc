@@ -7,6 +7,7 @@
 #include "core/standby/orders.h"
 #include "core/store/calls.h"
 #include "facet/all/evaluate.h"
+#include "facet/ap/request_batch.h"
 #include "facet/chunk/calls.h"
 #include "facet/queue/request_batch.h"
 #include "service/replica/leader/evaluator.h"
@@ -272,14 +273,16 @@ void Evaluator::conclude_step(const kv::Command& command, kv::Evaluation& evalua
 
 // A window is written to the engine whole, again and again, so it is bounded: what is beyond that
 // is kept as an error, which only a second delivery would hear.
-bool Evaluator::window_takes(const session::SessionId& id, const kv::Reply& reply,
+bool Evaluator::window_takes(const Incoming& request, const kv::Reply& reply,
                              const Round& round) const {
     const size_t bytes = reply.content_bytes();
     if (bytes <= kShortReply) return true;
     if (!is_small(reply)) return false;
+    // Such a reply repeats the cells that the entry has, and no network can lose it.
+    if (request.origin.link == 0 && request.command->database == ap::kCopyDatabase) return false;
     const bool error = reply.kind == kv::Reply::Kind::Error;  // routers read them
-    const size_t held =
-        applier_.sessions().reply_bytes(id) + answers_.reply_bytes() + round.write_bytes;
+    const size_t held = applier_.sessions().reply_bytes(request.session) + answers_.reply_bytes() +
+                        round.write_bytes;
     return error || held + bytes <= group_.parts.window_bytes_max;
 }
 
@@ -374,7 +377,7 @@ void Evaluator::log_reply(const Incoming& request, kv::Reply&& reply, Round& rou
         if (results.empty())
             results.reserve(round.writes.empty() ? round.writes.capacity()
                                                  : 1 + request.rest.size());
-        if (window_takes(request.session, reply, round))
+        if (window_takes(request, reply, round))
             copy_reply(reply, results.emplace_back(request.sequence).reply);
         else
             results.emplace_back(request.sequence, kv::Reply::error(execute::kUnknownResult));

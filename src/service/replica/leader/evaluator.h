@@ -106,8 +106,7 @@ private:
     void follow_catalogue(HybridTime last_label);
     void conclude_step(const kv::Command& command, kv::Evaluation& evaluation,
                        Weight& weight) const;
-    bool window_takes(const session::SessionId& id, const kv::Reply& reply,
-                      const Round& round) const;
+    bool window_takes(const Incoming& request, const kv::Reply& reply, const Round& round) const;
     void log_effects(std::vector<kv::Write>& writes, NewCollections fresh, Round& round);
     void log_write(const Incoming& request, kv::Evaluation&& evaluation, NewCollections fresh,
                    Round& round);
