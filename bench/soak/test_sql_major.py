@@ -14,6 +14,8 @@ MOUNT = f"""cd /usr/lib/postgresql && mount -t tmpfs -o mode=755 none "$PWD" && 
     mkdir "$PWD/$one" && mount --no-canonicalize --bind "$one" "$PWD/$one"; done &&
     mkdir "$PWD/{NEW}" && mount --bind "$0" "$PWD/{NEW}" && cd / && exec "$@" """
 VERSION = "select current_setting('server_version_num')::int / 10000"
+AS_READER = """set role none; create function as_reader(name) returns void security definer
+    language sql as 'select pg_drop_replication_slot($1)'"""
 
 
 def site_with_both_versions(nodes: int) -> tuple[Site, int]:
@@ -99,9 +101,12 @@ def test_reader() -> None:
         with replication(url) as cursor:
             cursor.execute("CREATE PUBLICATION everything FOR ALL TABLES")
             cursor.create_replication_slot("cdc", output_plugin="test_decoding")
+            cursor.execute(AS_READER)
         refusal = site.run("sql", "upgrade", "shop", code=REFUSED).stderr
         assert "slot cdc would be lost" in refusal and "anchor" not in refusal
         site.run("sql", "upgrade", "shop", "--force")
+        with pytest.raises(psycopg2.Error, match="permission denied for function pg_drop"):
+            ask(url, "select as_reader('cdc')")
         with replication(url) as cursor:
             for command, answer in (
                 ("CREATE_REPLICATION_SLOT cdc LOGICAL pgoutput", "has lost changes"),

@@ -279,6 +279,18 @@ def test_more_slots_than_a_restored_server_takes() -> None:
             cursor.create_replication_slot(names[-1], output_plugin="pgoutput")
 
 
+def test_a_restore_marks_the_slots_of_a_role_with_the_right_of_replication() -> None:
+    with Site(Cluster(nodes=1)) as site:
+        create(site)
+        # Each consumer that connects makes the keeper write its list of slots.
+        with replication(site.json("sql", "shell", "shop", "--superuser")["url"]):
+            pass
+        site.run("sql", "backup", "shop")
+        copy = site.json("sql", "restore", "shop", "--as", "copy", "--copies", 1)
+        site.finding("cdc")
+        assert ask(copy["url"], SLOTS) == ["cdc physical"]
+
+
 def test_a_temporary_slot_does_not_fill_the_disk() -> None:
     with Site(Cluster(nodes=1)) as site:
         url = site.create("shop", "--memory", "512MiB", "--disk", "2GiB", "--changes", "yes")
@@ -354,3 +366,51 @@ def test_commands_that_have_not_run_yet() -> None:
         with concurrent.futures.ThreadPoolExecutor(14) as pool:
             assert 0 < sum(pool.map(connects, range(14))) <= 7
         site.run("sql", "backup", "shop")
+
+
+@pytest.fixture
+def shared() -> Iterator[tuple[str, str]]:
+    """The connection strings of two applications that read the changes of one server."""
+    with Site(Cluster(nodes=1)) as site:
+        url = site.create("shop", "--memory", "512MiB", "--changes", "yes")
+        yield url, site.create("blog", "--in", "shop", "--changes", "yes")
+
+
+def test_commands_that_have_run_count_no_more(shared: tuple[str, str]) -> None:
+    with replication(shared[0]) as ours, replication(shared[1]) as theirs:
+        for number in range(12):
+            with pytest.raises(psycopg2.Error, match="snapshot"):
+                ours.execute(f"CREATE_REPLICATION_SLOT s{number} LOGICAL pgoutput (snapshot 'odd')")
+        theirs.create_replication_slot("cdc", output_plugin="pgoutput")
+
+
+def test_slots_come_and_go_at_once(shared: tuple[str, str]) -> None:
+    def churn(number: int) -> None:
+        with replication(shared[number % 2]) as cursor:
+            for _ in range(40):
+                cursor.create_replication_slot(f"s{number}", output_plugin="pgoutput")
+                cursor.drop_replication_slot(f"s{number}")
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        list(pool.map(churn, range(3)))
+
+
+def test_consumers_that_read_nothing_count_no_more(shared: tuple[str, str]) -> None:
+    url, blog = shared
+    ask(url, "create table orders (text text)")
+    with replication(url) as cursor:
+        cursor.create_replication_slot("cdc", output_plugin="test_decoding")
+    ask(url, "insert into orders select repeat('x', 100000) from generate_series(1, 400)")
+    is_idle = "select not active from pg_replication_slots where slot_name = 'cdc'"
+    with contextlib.ExitStack() as stack:
+
+        def connect(login: str) -> Any:
+            attempt = lambda: stack.enter_context(replication(login, sslmode="disable"))
+            return poll(attempt, 30, "a free sender", ignoring=psycopg2.OperationalError)
+
+        for _ in range(8):
+            cursor = connect(url)
+            cursor.execute("set wal_sender_timeout = '2s'")
+            cursor.start_replication("cdc")
+            poll(lambda: ask(url, is_idle)[0], PATIENCE, "the end of the sender")
+        connect(blog)

@@ -50,6 +50,12 @@ def listing(link: Connection, folder: str) -> Iterator[str]:
         after = ["AFTER", page["next"]]
 
 
+def generations(link: Connection, all_files: str) -> list[str]:
+    """The folders of a server's generations. The latest comes first."""
+    numbers = [int(name[:-1]) for name in listing(link, all_files) if name[:-1].isdecimal()]
+    return [f"{all_files}{number}/" for number in sorted(numbers, reverse=True)]
+
+
 def is_segment(name: str) -> bool:
     return name[24:] == ".gz"
 

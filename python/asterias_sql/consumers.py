@@ -8,6 +8,7 @@
 import asyncio
 import contextlib
 import re
+import select
 import socket
 import ssl
 import struct
@@ -16,7 +17,7 @@ from collections.abc import Callable
 import psycopg2
 
 from . import keeping, readers, slots
-from .claims import Claim
+from .claims import Claim, Turns
 from .connection import AsteriasError
 from .home import Refusal, say
 from .places import SOCKETS
@@ -25,14 +26,15 @@ from .postgres import Postgres
 Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 TLS_REQUEST, GSS_REQUEST = struct.pack("!I", 80877103), struct.pack("!I", 80877104)
 LOGIN_SECONDS, LOGIN_BYTES_MOST, MESSAGE_BYTES_MOST, BATCH_BYTES = 60, 10_000, 16 << 20, 1 << 20
+DRAIN_SECONDS = 5
 ANSWERED = (3, 5, 10, 11)  # the requests of a login to which the client replies
 SPACES = " \t\n\r\f\v"
-READY = b"Z\0\0\0\5"
 # PostgreSQL would load any library that a consumer names.
 PLUGINS = ("pgoutput", "test_decoding", "wal2json", "decoderbufs")
 NAME = r'("[a-z0-9_]{1,63}"|\w{1,63})(?=[\s;(\0])'
 CREATE = rf"CREATE_REPLICATION_SLOT\s+{NAME}\s+(?:TEMPORARY\s+)?LOGICAL\s+{NAME}"
 USE = rf"START_REPLICATION\s+SLOT\s+{NAME}\s+LOGICAL\s|(?:DROP|ALTER)_REPLICATION_SLOT\s+{NAME}"
+MISNAMED = r'\w+\s+(SLOT\s+)?("(?![a-z0-9_]{1,63}")|\w{64})'
 # PostgreSQL lets only a superuser own such a publication. Debezium sends the timeout with it.
 PUBLISH = (
     r"\s*(?P<before>SET\s+statement_timeout\s*=\s*\d+\s*;)?\s*"
@@ -42,7 +44,8 @@ PUBLISH = (
 )
 AT_ONCE = "do $$begin raise notice 'this has taken effect, and a rollback does not undo it'; end$$"
 IS_FOR_ALL = "select from pg_publication where puballtables and pubname = %s"
-REFUSE = "do $$begin raise {} using message = '{}'; end$$"
+REFUSE = """do $$begin raise using errcode = '{}',
+    message = pg_catalog.convert_from(pg_catalog.decode('{}', 'hex'), 'UTF8'); end$$\0"""
 FORBIDDEN = "insufficient_privilege"
 FREE_SENDERS = """
     select current_setting('max_wal_senders')::int - count(*) from pg_stat_replication
@@ -69,6 +72,19 @@ def startup(version: bytes, wishes: dict[str, str]) -> bytes:
     return message(b"", version + text.encode() + b"\0")
 
 
+def refusal(condition: str, text: str) -> bytes:
+    """A query with which PostgreSQL sends this error in its turn."""
+    return REFUSE.format(condition, text.encode().hex()).encode()
+
+
+def has_hung_up(writer: asyncio.StreamWriter) -> bool:
+    """Also sees a close that unread data precedes."""
+    if writer.is_closing():
+        return True
+    (poller := select.poll()).register(writer.get_extra_info("socket"), select.POLLRDHUP)
+    return bool(poller.poll(0))
+
+
 def slot_in(query: str) -> list[str]:
     """The slot of a logical command, and the plugin if it creates that slot. Otherwise empty."""
     found = re.match(CREATE, query, re.ASCII) or re.match(USE, query, re.ASCII)
@@ -88,6 +104,8 @@ def objection(
     # No statement of SQL has an underscore in its first word, and all commands but SHOW have one.
     if not re.match(r"[A-Za-z]*_", query) or re.match(r"IDENTIFY_SYSTEM\b", query):
         return None
+    if re.match(MISNAMED, query, re.ASCII):
+        return "invalid_name", "the name of a slot has 1 to 63 of the characters a-z, 0-9 and _"
     if not (words := slot_in(query)):
         return FORBIDDEN, "this login may read only the logical changes of its database"
     name, *plugin = words
@@ -122,7 +140,8 @@ class Consumer:
     def __init__(self, kept: keeping.Keeping, postgres: Postgres, client: Stream) -> None:
         self.kept, self.home, self.postgres, self.client = kept, kept.home, postgres, client
         self.database, self.reader, self.safe = "", "", 0
-        self.changes_slots = self.is_admitted = False
+        self.turns, self.is_admitted = Turns(), False
+        self.last_change = 0  # the number of the last request that may change a slot, or 0
         self.opened = [client]
         self.claim: Claim | None = None
         self.sender: Stream | None = None  # the reader's connection
@@ -172,8 +191,9 @@ class Consumer:
             login = wishes.get("user", "")
             self.database = wishes.get("database") or login
             self.reader = readers.reader_of(self.postgres, login, self.database) or ""
-            # The usual value is for standbys, and Debezium reports only every 10 s.
-            wishes = {"wal_sender_timeout": "60s"} | wishes | {"database": self.database}
+            options = readers.options_for(self.postgres, login, self.database, bool(self.reader))
+            wishes["options"] = f"{options} {wishes.get('options', '')}"
+            wishes["database"] = self.database
             first = wishes | {"replication": "false"} if self.reader else wishes
             server = await self._log_in(startup(version, first))
         self.kept.save(self.postgres)
@@ -238,6 +258,7 @@ class Consumer:
     async def _pass_up(self, server: Stream) -> None:
         while True:
             kind, body = await read_message(self.client, MESSAGE_BYTES_MOST)
+            self.turns.note_request(kind)
             if kind == b"Q":
                 body = self._judged(body)
             elif kind == b"d" and self.reader:
@@ -248,19 +269,25 @@ class Consumer:
             await server[1].drain()
 
     def _judged(self, body: bytes) -> bytes:
-        """Returns the query, or one with which PostgreSQL sends the refusal in its turn."""
+        """Returns the query, or one that answers in its place."""
         query = body.decode("latin-1")
-        self.changes_slots |= bool(re.match(r"\s*(CREATE|DROP|ALTER)_REPLICATION_SLOT", query))
+        if changes_slot := re.match(r"\s*(CREATE|DROP|ALTER)_REPLICATION_SLOT", query):
+            self.last_change = self.turns.asked
         if not self.claim:
             return body
         found = re.fullmatch(PUBLISH, body.decode(errors="replace"), re.ASCII | re.IGNORECASE)
-        if found and self._publish(found):
-            return f"{found['before'] or ''} {AT_ONCE}\0".encode()
-        if self.changes_slots:
+        try:
+            if found and self._publish(found):
+                return f"{found['before'] or ''} {AT_ONCE}\0".encode()
+        except psycopg2.Error as error:
+            if not error.pgcode:
+                raise
+            return refusal(error.pgcode, error.diag.message_primary or "")
+        if changes_slot:
             self.kept.save(self.postgres)  # a lost slot may have waited for room
         with self.kept.lock:
-            if refusal := objection(query, self.database, self._owner_of, self._has_room):
-                return REFUSE.format(*refusal).encode() + b"\0"
+            if reason := objection(query, self.database, self._owner_of, self._has_room):
+                return refusal(*reason)
             for slot in slot_in(query := query.lstrip(SPACES))[:1]:
                 self.kept.claims.note(self.claim, query, slot)
         return body
@@ -289,20 +316,32 @@ class Consumer:
         return keeping.has_room(self.postgres, self.kept.claims.created.keys() - {slot})
 
     async def _pass_down(self, server: Stream) -> None:
-        """A batch stems from WAL before the present end, so it needs no parsing."""
-        last = b""
+        """A batch stems from WAL before the present end, so its positions need no check."""
         while batch := await server[0].read(2 * BATCH_BYTES):
-            last = (last + batch[-6:])[-6:]
-            if self.changes_slots:
+            if self.turns.answered < self.last_change:
                 self.kept.save(self.postgres)
-                self.changes_slots = not last.startswith(READY)
+            self.turns.note_answers(batch)
+            if self.claim and self.last_change and self.turns.answered == self.turns.asked:
+                self.last_change = 0
+                with self.kept.lock:
+                    self.kept.claims.settle(self.claim)
             (end, safe), pause = keeping.positions(self.postgres), 0.001
             while safe < end:
                 await asyncio.sleep(pause := min(2 * pause, 0.1))
                 safe = keeping.positions(self.postgres)[1]
             self.safe = safe
             self.client[1].write(batch)
-            await self.client[1].drain()
+            # A consumer that reads nothing must not count any more when its sender has ended.
+            while not await self._has_drained():
+                if has_hung_up(server[1]):
+                    return
+
+    async def _has_drained(self) -> bool:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(DRAIN_SECONDS):
+                await self.client[1].drain()
+            return True
+        return self.client[1].is_closing()
 
 
 def serve(kept: keeping.Keeping, peer: socket.socket) -> None:

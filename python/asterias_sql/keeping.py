@@ -138,13 +138,14 @@ class Keeping:
                 if has_room(postgres, self.claims.created):
                     take_name(postgres, name.lstrip(WAITING))
                     self.known[name.lstrip(WAITING)] = self.known.pop(name)
-            present = self._slots(postgres)
-            anchors = [slot for slot in present if slot.name.startswith(ANCHOR)]
-            logical = [slot for slot in present if slot.is_ready and slot not in anchors]
-            names = [one.name for one in present] + self._waiting()
-            known = {name: self.known[name] for name in names if name in self.known}
-            self.known = known | {slot.name: slot.database or "" for slot in logical}
-            self._store(postgres, [slot.name for slot in logical if slot.has_reader], anchors)
+            while True:
+                present = self._slots(postgres)
+                try:
+                    self._keep(postgres, present)
+                    break
+                except psycopg2.Error:  # a slot may have been dropped while it was copied
+                    if set(present) <= set(self._slots(postgres)):
+                        raise
             self._list()
 
     def give_up(self, postgres: Postgres, name: str, reason: str) -> None:
@@ -194,6 +195,14 @@ class Keeping:
                 self.save(postgres)
                 postgres.run("checkpoint")
         return bool(large)
+
+    def _keep(self, postgres: Postgres, present: list[Slot]) -> None:
+        anchors = [slot for slot in present if slot.name.startswith(ANCHOR)]
+        logical = [slot for slot in present if slot.is_ready and slot not in anchors]
+        names = [one.name for one in present] + self._waiting()
+        known = {name: self.known[name] for name in names if name in self.known}
+        self.known = known | {slot.name: slot.database or "" for slot in logical}
+        self._store(postgres, [slot.name for slot in logical if slot.has_reader], anchors)
 
     def _waiting(self) -> list[str]:
         return sorted(name for name in list(self.known) if name.startswith(WAITING))

@@ -4,12 +4,13 @@ PostgreSQL's own right, `replication`, also permits a physical copy of the whole
 to a second role, which acts for the application, and which only consumers.py can log in as."""
 import contextlib
 import json
+import re
 
 import psycopg2
 
 from . import archive
 from .home import Home, Refusal
-from .postgres import CHANGING_ROLES, Postgres, Session
+from .postgres import CHANGING_ROLES, Postgres, Session, options_of
 
 GROUP = "asterias_readers"
 LIST = "readers"  # among the files of a generation
@@ -32,6 +33,15 @@ MAKE_INITIAL = """
     delete from pg_init_privs where classoid = 'pg_proc'::regclass and objoid = %s::regprocedure;
     insert into pg_init_privs
     select oid, tableoid, 0, 'i', proacl from pg_proc where oid = %s::regprocedure"""
+# A later one overrides an earlier one, as at a login.
+SETTINGS = """
+    select name, pair from pg_db_role_setting, unnest(setconfig) pair, pg_settings
+    where lower(name) = lower(split_part(pair, '=', 1)) and context = 'user'
+        and setrole in (0, (select oid from pg_roles where rolname = %s))
+        and setdatabase in (0, (select oid from pg_database where datname = %s))
+    order by setrole, setdatabase"""
+TIMEOUT = "wal_sender_timeout"
+HAS_SHORT_TIMEOUT = f"select current_setting('{TIMEOUT}')::interval between '1ms' and '60s'"
 END_CONSUMERS = "select pg_terminate_backend(pid) from pg_stat_activity where usename = %s"
 
 
@@ -51,6 +61,15 @@ def reader_of(postgres: Session, login: str, database: str) -> str | None:
         where login = %s and datname = %s and not has_own_right"""
     reader: str | None = postgres.value(query, login, database)
     return reader
+
+
+def options_for(postgres: Session, login: str, database: str, is_reader: bool) -> str:
+    """A reader needs the settings of its login. The server's timeout is for standbys, and too short
+    for Debezium, which reports every 10 s."""
+    pairs = [f"{TIMEOUT}=60s"] * postgres.value(HAS_SHORT_TIMEOUT)
+    own = postgres.run(SETTINGS, login, database)
+    pairs += [pair for name, pair in own if is_reader or name == TIMEOUT]
+    return options_of(*(re.sub(r"[\s\\]", r"\\\g<0>", pair) for pair in pairs))
 
 
 def grant(postgres: Session, login: str) -> None:
@@ -85,9 +104,8 @@ def store_list(home: Home, postgres: Session) -> None:
 def take_latest(home: Home, postgres: Session) -> None:
     """A restored directory does not bring back a right that has been withdrawn since."""
     with home.connect(120) as link:
-        generations = [one for one in archive.listing(link, home.all_files) if one[:-1].isdecimal()]
-        for generation in sorted(generations, key=lambda one: -int(one[:-1])):
-            if archive.info(link, file := f"{home.all_files}{generation}{LIST}"):
+        for generation in archive.generations(link, home.all_files):
+            if archive.info(link, file := generation + LIST):
                 for login in set(logins(postgres)) - set(json.loads(link.call("FILE.GET", file))):
                     withdraw(postgres, login)
                 return

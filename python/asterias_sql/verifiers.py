@@ -17,9 +17,8 @@ VERIFIERS = """
 def take_latest(home: Home, postgres: Postgres) -> None:
     """Gives the roles of a restored directory the passwords that the server has had last."""
     with home.connect(120) as link:
-        generations = [one for one in archive.listing(link, home.all_files) if one[:-1].isdecimal()]
-        for generation in sorted(generations, key=lambda one: -int(one[:-1])):
-            folder = f"{home.all_files}{generation}verifiers/"
+        for generation in archive.generations(link, home.all_files):
+            folder = f"{generation}verifiers/"
             names = list(archive.listing(link, folder))
             for name in names:
                 role, verifier = bytes.fromhex(name).decode(), link.call("FILE.GET", folder + name)

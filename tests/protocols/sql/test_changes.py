@@ -19,6 +19,7 @@ name = "shop"
 password = "horse battery"
 {LINE}"""
 HOLDING = "select slot_name from pg_replication_slots where restart_lsn is not null"
+SETTINGS = "select current_setting('search_path'), current_setting('wal_sender_timeout')"
 OTHERS = {
     "BASE_BACKUP": "only the logical changes",
     "\n START_REPLICATION PHYSICAL 0/1000000": "only the logical changes",
@@ -62,6 +63,10 @@ def test_one_line_lets_an_application_read_its_own_changes(tmp_path):
                 cursor.create_replication_slot("cdc", output_plugin="test_decoding")
             with pytest.raises(psycopg2.errors.UndefinedObject):
                 cursor.drop_replication_slot("absent")
+            with pytest.raises(psycopg2.errors.InvalidName):
+                cursor.create_replication_slot("osm-repl", output_plugin="pgoutput")
+            with pytest.raises(psycopg2.Error, match='"upsert"'):
+                cursor.execute("create publication odd for all tables with (publish='upsert')")
             ask(admin, 'create publication "Everything" for table orders', dbname="shop")
             with pytest.raises(psycopg2.errors.InsufficientPrivilege, match="must be owner"):
                 cursor.execute('drop publication "Everything"')
@@ -73,6 +78,11 @@ def test_one_line_lets_an_application_read_its_own_changes(tmp_path):
         with replication(url) as cursor:
             cursor.execute("drop publication everything")
             assert next(changes_of(cursor, "cdc")) == 7
+        ask(url, "alter role shop set search_path = 'a b', public")
+        for options, timeout in ("", "1min"), ("-c wal_sender_timeout=5min", "5min"):
+            with replication(url, options=options) as cursor:
+                cursor.execute(SETTINGS)
+                assert cursor.fetchall() == [('"a b", public', timeout)]
         assert b"pg_drop_replication_slot" not in subprocess.check_output(["pg_dump", "-s", url])
         with pytest.raises(psycopg2.OperationalError, match="password authentication"):
             ask(url, "select 1", password="wrong", replication="database")
