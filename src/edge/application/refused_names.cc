@@ -146,11 +146,17 @@ private:
             for (const users::Claim& claim :
                  users::further_claims(applications.users.at(name).application))
                 listed += json::quoted(describe(claim)) + ", ";
+            const std::string exact = std::string(refused.kind) + ":" + refused.name;
+            const std::string wider = text == exact || lacks_any_name(refused)
+                                          ? ""
+                                          : " This grants every name with that beginning. To grant "
+                                            "only the refused one, write " +
+                                                json::quoted(exact) + " instead.";
             return "If the application should own it, run `asterias app set " + name +
                    " --adopt --add-names " + shell_quoted(text) + "`. With an apply file, write " +
                    "`names = [" + listed + json::quoted(text) + "]` and `adopt = true` in [app." +
                    name + "]. The application can then read the data that is already there, and " +
-                   "that data is deleted with the application.";
+                   "that data is deleted with the application." + wider;
         }
         return "Make the application use another name than " + without_controls(refused.name) +
                ". " + obstacle;

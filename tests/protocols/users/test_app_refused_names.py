@@ -126,6 +126,8 @@ def test_the_printed_command_cures_each_kind_of_refusal(node):
     for name, use in uses.items():
         assert not use(), name
         (finding,) = refusals(node, app)
+        is_wider = name in ("etcd:/traefik/http/*", "mqtt:sensors/#")
+        assert ("grants every name with that beginning" in finding["next"]) == is_wider
         follow(node, finding)
         poll(use, PATIENCE, name)
         names = app.row()["names"]
