@@ -136,6 +136,13 @@ TEST_F(JobParallel, NoCopyStartsUntilAllHaveRoom) {
         EXPECT_EQ(claim(node), "h1,h2,h3");
 }
 
+TEST_F(JobParallel, CopiesThatMustBeApartNameThatOption) {
+    const Spec spec{
+        .command = {"true"}, .demand = {.copies = 4, .is_apart = true}, .is_parallel = true};
+    ASSERT_EQ(kv::shown(run(JobRun, {"p", json_of(spec)})), "OK");
+    EXPECT_TRUE(show("p").string("reason").contains("room for 3 (--apart"));
+}
+
 TEST_F(JobParallel, AFailureStopsTheOthersAndGivesTheExitCodeButASuccessDoesNot) {
     start(3);
     for (Exchange& node : nodes)
