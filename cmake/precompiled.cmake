@@ -91,8 +91,8 @@ function(compile_as level layer)
     endif()
     add_custom_command(OUTPUT ${header}.pch BYPRODUCTS ${header}.pch.sum DEPFILE ${header}.d
                        COMMAND ${CMAKE_SOURCE_DIR}/cmake/precompile.sh ${CMAKE_BINARY_DIR}/${header}
-                               ${CMAKE_CXX_COMPILER} -std=c++2b ${flags} ${options} ${definitions}
-                               ${OPTIONS_${kind}} ${unwinding} -I${GENERATED}
+                               ${QUICK_MALLOC} ${CMAKE_CXX_COMPILER} -std=c++2b ${flags} ${options}
+                               ${definitions} ${OPTIONS_${kind}} ${unwinding} -I${GENERATED}
                                -I${CMAKE_SOURCE_DIR}/src
                        DEPENDS ${CMAKE_BINARY_DIR}/precompiled/versions.txt cmake/precompile.sh
                                ${CMAKE_BINARY_DIR}/${header}.h
