@@ -144,11 +144,12 @@ void Replies::send(kv::Command&& command, Show show, size_t held,
     if (client_.no_touch) [[unlikely]]
         leave_untouched(command);
     held += slot.noted.note_bytes;
+    const size_t bytes = execute::bytes_of(command);
     // This comes first, because an answer that is given at once removes the slot.
-    sent_bytes_ += slot.sent_bytes = static_cast<uint32_t>(execute::bytes_of(command) + held);
+    sent_bytes_ += slot.sent_bytes = static_cast<uint32_t>(bytes + held);
     // WATCH and a cache hear of later changes only, so a stale value would go unnoticed.
-    client_.execute(static_cast<uint32_t>(next_ - 1), std::move(command), held,
-                    !client_.tracker && !client_.watches());
+    client_.execute_weighed(static_cast<uint32_t>(next_ - 1), std::move(command), bytes, held,
+                            !client_.tracker && !client_.watches());
 }
 
 void Replies::begin(std::unique_ptr<edge::Steps> steps, Show show) {

@@ -1,5 +1,8 @@
 #include "edge/resp/session.h"
 
+#include <algorithm>
+
+#include "base/ascii.h"
 #include "edge/resp/failover/outage.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
@@ -89,6 +92,13 @@ void Session::keep_rate() {
     });
 }
 
+// A pipeline often repeats its command. A command on keys has no subcommands.
+static bool repeats(const resp::CommandSpec* last, const resp::Request& request) {
+    return last && last->by == CommandClass::Keyed && !last->is_subcommand() &&
+           std::ranges::equal(last->name, request[0].view(), {}, {}, lower_letter) &&
+           last->arity_fits(request.size());
+}
+
 [[gnu::always_inline]] inline void Session::run(resp::Request&& request) {
     is_counted_ = false;
     gateway.metrics.commands.add();
@@ -96,10 +106,14 @@ void Session::keep_rate() {
     active = gateway.now();
     mode.next_command();
     if (!authenticator_.may_still_ask()) return;
-    auto resolved = resp::resolve_command(request);
-    if (auto* refused = std::get_if<resp::CommandRefused>(&resolved))
-        return reject(request, refused->text);
-    const resp::CommandSpec& spec = *std::get<const resp::CommandSpec*>(resolved);
+    const resp::CommandSpec* found = last_command;
+    if (!repeats(found, request)) {
+        const auto resolved = resp::resolve_command(request);
+        if (const auto* refused = std::get_if<resp::CommandRefused>(&resolved))
+            return reject(request, refused->text);
+        found = std::get<const resp::CommandSpec*>(resolved);
+    }
+    const resp::CommandSpec& spec = *found;
     if (!authenticator_.authenticated() && !(spec.flags & resp::kNoAuth)) {
         gateway.recorder.reject(request);
         return replies.error(spec.id == CommandId::Exec ? kExecUnauthenticated

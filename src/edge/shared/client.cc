@@ -263,8 +263,8 @@ struct Client::Sent {
     }
 };
 
-void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale) {
-    const size_t bytes = execute::bytes_of(command);
+void Client::execute_weighed(uint32_t tag, kv::Command&& command, size_t bytes, size_t held,
+                             bool may_be_stale) {
     const Sent sent{tag, static_cast<uint32_t>(bytes + held), command.is_write()};
     // The command counts against the memory budget until answered, even if the client disconnects.
     gateway.command_budget.charge(sent.bytes);

@@ -13,6 +13,7 @@
 #include "edge/shared/records/recorder.h"
 #include "edge/shared/request.h"
 #include "edge/shared/users/logins.h"
+#include "service/execute/execute.h"
 
 namespace asterias::edge {
 
@@ -92,7 +93,12 @@ public:
     // Sends a command to the store with the gateway's timeout. on_outcome() receives `tag` and the
     // answer. The command and `held` further bytes are charged until then. Unless `may_be_stale` is
     // set, a read goes to the leader, regardless of the client's consistency setting.
-    void execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale = false);
+    void execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale = false) {
+        execute_weighed(tag, std::move(command), execute::bytes_of(command), held, may_be_stale);
+    }
+    // For a caller that has the result of execute::bytes_of() already.
+    void execute_weighed(uint32_t tag, kv::Command&& command, size_t bytes, size_t held,
+                         bool may_be_stale);
     // Charges the work of processing `bytes` bytes to this client's `share` of the turn.
     void spend(size_t bytes);
     // Records that `command` is no longer blocked.

@@ -58,7 +58,8 @@ struct Context {
     }
     // `database` is that of the command. An administrator cannot move keys out of the keyspace of
     // an application, because they would lie in the wrong group.
-    kv::TranslateLimits limits(const User& user, uint16_t database = 0) const {
+    [[gnu::always_inline]] kv::TranslateLimits limits(const User& user,
+                                                      uint16_t database = 0) const {
         const bool visits = user.application() == 0 && has_own_keyspace(database);
         return {options.key_bytes_max,
                 value_bytes_max(),
@@ -71,8 +72,9 @@ struct Context {
                 user.application()};
     }
     bool has_own_keyspace(uint16_t database) const {
-        return is_application_database(database) && !own_keyspace_of(database).empty();
+        return is_application_database(database) && has_keyspace_of_application(database);
     }
+    bool has_keyspace_of_application(uint16_t database) const;
     // Returns the name of the keyspace of the application with this database, if it has one.
     std::string own_keyspace_of(uint16_t database) const;
     // Returns the block of this application if it has groups of its own, and otherwise 0.

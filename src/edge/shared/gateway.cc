@@ -396,6 +396,10 @@ size_t Context::bulk_group_count(kv::Facet kind) const {
     return about.feed ? about.feed->layout().bulk_group_count(kind) : kv::kBulkGroupsLeast;
 }
 
+bool Context::has_keyspace_of_application(uint16_t database) const {
+    return about.feed && about.feed->layout().routes().of_application(database) != nullptr;
+}
+
 std::string Context::own_keyspace_of(uint16_t database) const {
     const auto* own = about.feed ? about.feed->layout().routes().of_application(database) : nullptr;
     return own ? own->name : std::string();

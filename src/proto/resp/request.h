@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 
 #include "base/bytes.h"
@@ -27,7 +28,11 @@ public:
     }
     Request(const Request&) = delete;
     Request& operator=(const Request&) = delete;
-    ~Request() { reset(); }
+    ~Request() {
+        if (heap_) [[unlikely]]
+            reset();
+        std::destroy_n(data(), size_);
+    }
 
     size_t size() const { return size_; }
     bool empty() const { return size_ == 0; }
