@@ -48,18 +48,16 @@ bool is_superseded(const kv::Write& item, const kv::RequestResult& result, kv::V
 // A key keeps its deadline. Its version and label are those of the entry that takes it in.
 bool take_in(const Order& order, Place place, const kv::Context& context,
              std::vector<kv::Write>& writes) {
-    const bool fills = order.what == Order::What::Fill;
     for (const auto& given : order.items) {
         if (!is_data(given.key) && !is_request(given.key) && !is_element(given.key) &&
             !is_mark(given.key))
             return false;
-        if ((given.record.empty() && !fills) || (!given.until.empty() && !is_element(given.key)))
-            return false;
+        if (!given.until.empty() && !is_element(given.key)) return false;
         kv::Write item = kv::in_keyspace(given, place.keyspace);
         if (is_request(item.key)) {
             const auto result = kv::decode_request_result(item.record);
             if (!result) return false;
-            if (fills && context.view && is_superseded(item, *result, *context.view)) continue;
+            if (context.view && is_superseded(item, *result, *context.view)) continue;
         } else if (is_mark(item.key)) {
             // Several sources may have a mark for one lock, and the highest one counts.
             if (!kv::is_token(item.record.view())) return false;
@@ -68,8 +66,7 @@ bool take_in(const Order& order, Place place, const kv::Context& context,
         } else if (is_data(item.key) && !item.record.empty()) {
             auto record = kv::decode_record(item.record);
             if (!record) return false;
-            // Eviction goes by the label, so a key that is filled in keeps its age.
-            if (!fills) record->commit_time = context.commit_time;
+            // The key keeps its commit time, because eviction goes by that.
             record->version = context.revision;
             item.record = kv::encode(*record);
         }
@@ -349,7 +346,9 @@ Result<Order> decode_order(const Bytes& bytes) {
     wire::Reader in(bytes);
     Order order;
     const uint8_t what = in.u8();
-    if (what < 1 || what > static_cast<uint8_t>(Order::What::Release)) in.set_failed();
+    constexpr uint8_t kUnused = 5;
+    if (what < 1 || what == kUnused || what > static_cast<uint8_t>(Order::What::Release))
+        in.set_failed();
     order.what = static_cast<Order::What>(what);
     order.generation = in.varint();
     order.name = in.bytes().str();
@@ -433,11 +432,6 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
             break;
         case Order::What::Close:
             next.closed = !MUTANT(catalogue_close_ignored);
-            break;
-        case Order::What::Import:
-            if (!take_in(*order, place, context, writes)) return refusal(kNoOrder);
-            // Until it is opened: elements arrive before their key, and must not pass for garbage.
-            next.closed = true;
             break;
         case Order::What::ChangeRole:
         case Order::What::Stage:

@@ -110,11 +110,10 @@ uint16_t database_of(const kv::Command& command);
 
 struct Order {
     enum class What : uint8_t {
-        Fence = 1,   // refuse the keys of `name`
-        Lift = 2,    // serve them again
-        Open = 3,    // serve; nothing of an earlier generation is taken in behind this
-        Close = 4,   // serve nobody
-        Import = 5,  // `items`: engine keys and values of another keyspace become this one's
+        Fence = 1,  // refuse the keys of `name`
+        Lift = 2,   // serve them again
+        Open = 3,   // serve; nothing of an earlier generation is taken in behind this
+        Close = 4,  // serve nobody
         // `items`: engine keys that a fence hides are deleted. Each has the first bytes of its
         // record (kv::kHeadBytes), which name the collection that goes with it. An item may also
         // be the key of a request's result.

@@ -90,13 +90,16 @@ TEST(Boundary, WhatIsTakenInKeepsItsDeadline) {
     const kv::Record record{kv::Type::String, HybridTime(3), kv::Revision(4), 5000,
                             Bytes::literal("v")};
     const Bytes result = kv::encode(kv::RequestResult{8, kv::Reply::ok()});
-    const Order order{What::Import,
+    Boundary filling;
+    filling.filling.attempt = 1;
+    const Order order{What::Fill,
                       2,
                       "cart",
                       {{kv::data_key(kFrom, 3, "cart:1"), kv::encode(record)},
-                       {kv::request_key(kFrom, "me"), result}}};
+                       {kv::request_key(kFrom, "me"), result}},
+                      1};
     EXPECT_EQ(decode_order(encode(order)).value(), order);
-    const auto decided = decide({}, order, {GroupId(6), kTo});
+    const auto decided = decide(filling, order, {GroupId(6), kTo});
     ASSERT_EQ(decided.evaluation.writes.size(), 3u);
     const auto& write = decided.evaluation.writes[0];
     EXPECT_EQ(write.key, kv::data_key(kTo, 3, "cart:1"));
@@ -121,8 +124,7 @@ TEST(Boundary, WhatIsNoOrderDoesNothing) {
     odd.op = kv::Op::Boundary;
     odd.values.push_back(Bytes::literal("\x09"));
     EXPECT_FALSE(evaluate({}, odd, kPlace, context()).boundary);
-    const Order bad{What::Import, 2, "cart", {{kv::data_key(kFrom, 3, "cart:1"), {}}}};
-    EXPECT_FALSE(decide({}, bad).boundary) << "no record";
+    EXPECT_FALSE(decode_order(encode(Order{What{5}, 2, "cart", {}})));
     EXPECT_FALSE(decide({}, {What::Fence, 2, "a:b", {}}).boundary) << "no name";
     EXPECT_FALSE(decide({}, {What::Fence, 0, "cart", {}}).boundary) << "no generation";
 }

@@ -155,8 +155,7 @@ Bytes encode(const RestoreStep& step) {
 
 bool needs_space(const kv::Command& command) {
     if (command.op == kv::Op::Boundary)
-        return is_order(command, Order::What::Import) || is_order(command, Order::What::Fill) ||
-               is_order(command, Order::What::Stage);
+        return is_order(command, Order::What::Fill) || is_order(command, Order::What::Stage);
     if (command.op == kv::Op::Batch && command.number == kMayUseReserve) return false;
     if (command.op != kv::Op::Restore) return command.grows();
     const auto step = decode_step(command.values[0]);

@@ -40,7 +40,7 @@ Bytes encode(const RestoreStep& step);
 // The `number` of a batch that may use the space which a full disk keeps for deletions.
 inline constexpr int64_t kMayUseReserve = -1;
 // As kv::Command::grows(), but false for the steps that load nothing: a restore that has filled the
-// disk can still be cancelled. Of the orders of a boundary, Import and Fill need space.
+// disk can still be cancelled. Of the orders of a boundary, Fill and Stage need space.
 bool needs_space(const kv::Command& command);
 // The reply is an error, or the state afterwards: [label, position, 1 if sealed].
 Decided evaluate_restore(const Boundary& now, const Bytes& encoded, Place place,

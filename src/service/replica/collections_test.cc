@@ -131,7 +131,10 @@ TEST_F(Collections, ElementsThatMoveInBeforeTheirKeyAreKept) {
     const Bytes key = kv::data_key(KeyspaceId(9), 0, "cart:1");
     const Bytes id = kv::collection_id(GroupId(10), kv::Revision(7), 0);
     const kv::Write root{kv::element_prefix(kv::Space::Elements, key, id.view()), kv::root_of(key)};
-    const catalogue::Order order{catalogue::Order::What::Import, 2, "cart", {root}};
+    using enum catalogue::Order::What;
+    const kv::Reply begun = write(catalogue::command_of({Attempt, 2, "cart", {}}, kKeyspace));
+    const auto attempt = static_cast<uint64_t>(begun.items.at(0).integer);
+    const catalogue::Order order{Fill, 2, "cart", {root}, attempt};
     ASSERT_EQ(write(catalogue::command_of(order, kKeyspace)), kv::Reply::ok());
     b.run_for(seconds(70));
     EXPECT_EQ(elements(), 1u);
