@@ -1,5 +1,7 @@
 #include "wire/errors/kinds.h"
 
+#include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace asterias::errors {
@@ -60,45 +62,53 @@ struct Phrase {
     Kind general = None;  // the error must also have this general kind, unless it is None
 };
 
-// Released versions send these phrases and search for them, so none may change.
+// The protocol of Redis gives an error only its text. Released versions send these phrases and
+// search for them, so none may change.
 constexpr Phrase kPhrases[] = {
-    {DiskFull, Anywhere, "the disk of the leader is full", TryAgain},
+    // The errors of Redis itself, which the tools also get from a real Redis.
     {Moved, Start, "MOVED"},
-    {Internal, Start, "ERR nothing was done: the command met an internal error"},
-    {NotFinalized, Anywhere, "upgrade finalize"},
-    {OverLimit, Anywhere, "-max)", Err},
-    {ValueTooLarge, Start, "ERR value is longer "},
-    {ValueTooLarge, Start, "ERR the batch is larger than "},
-    {ValueTooLarge, End, "(queue-message-bytes-max)"},
-    {ValueTooLarge, End, "(topic-batch-bytes-max)"},
-    {ValueTooLarge, End, "(ap-value-bytes-max)"},
-    {ValueTooLarge, End, "(ap-command-bytes-max)"},
-    {ReplyTooLarge, Anywhere, "(reply-bytes-max"},
-    {WorkTooLarge, Anywhere, "(effects-"},
-    {WorkTooLarge, Anywhere, "(keys-max"},
-    {WorkTooLarge, Anywhere, "transaction-bytes-max"},
-    {WorkTooLarge, Anywhere, "(sort-bytes-max"},
-    {WorkTooLarge, Anywhere, "(bitop-bytes-max"},
-    {EtcdResponseTooLarge, Anywhere, "etcd-response-bytes-max"},
     {TooManyClients, Start, "ERR max number of clients"},
-    {TooManyTopics, Anywhere, "(topics-max)"},
-    {TooManyQueues, Anywhere, "(queue-definitions-max)", Err},
-    {JobRefused, Anywhere, "cannot run"},
-    {JobRefused, Anywhere, "job-programs-max"},
     {NoKey, End, "no such key"},
-    {NoFile, End, "no such file"},
     {NoLibrary, End, "Library not found"},
-    // The command line sees these two errors without their code words.
-    {NoBucket, Start, "there is no such bucket"},
-    {NoSuchKeyspace, Start, "there is no such keyspace"},
     {MissingOperand, Anywhere, "no such key"},
     {MissingOperand, Anywhere, "NOGROUP"},
     {MissingOperand, Anywhere, "index out of range"},
     {MissingOperand, Anywhere, "key to exist"},
+    {BadDump, Start, "ERR Bad data"},
+    // A node of 0.5.0 names no kind for these.
+    {DiskFull, Anywhere, "the disk of the leader is full", TryAgain},
+    {Internal, Start, "ERR nothing was done: the command met an internal error"},
+    {NotFinalized, Anywhere, "upgrade finalize"},
+    {ValueTooLarge, Start, "ERR the batch is larger than "},
+    // Only the command line asks for these. It sees the first four without their code words.
+    {JobRefused, Start, "the program cannot run: "},
+    {NoFile, End, "no such file"},
+    {NoBucket, Start, "there is no such bucket"},
+    {NoSuchKeyspace, Start, "there is no such keyspace"},
     {OtherKeyspace, Anywhere, "must be in the keyspace"},
     {LostCursor, End, "again with cursor 0"},
-    {BadDump, Start, "ERR Bad data"},
     {QuotedCoordination, Anywhere, ": COORDINATION "},
+};
+
+// An error that names one of these limits has this kind.
+constexpr std::pair<std::string_view, Kind> kLimits[] = {
+    {"value-bytes-max", ValueTooLarge},
+    {"queue-message-bytes-max", ValueTooLarge},
+    {"topic-batch-bytes-max", ValueTooLarge},
+    {"ap-value-bytes-max", ValueTooLarge},
+    {"ap-command-bytes-max", ValueTooLarge},
+    {"reply-bytes-max", ReplyTooLarge},
+    {"effects-bytes-max", WorkTooLarge},
+    {"effects-records-max", WorkTooLarge},
+    {"keys-max", WorkTooLarge},
+    {"transaction-commands-max", WorkTooLarge},
+    {"transaction-bytes-max", WorkTooLarge},
+    {"sort-bytes-max", WorkTooLarge},
+    {"bitop-bytes-max", WorkTooLarge},
+    {"etcd-response-bytes-max", EtcdResponseTooLarge},
+    {"topics-max", TooManyTopics},
+    {"queue-definitions-max", TooManyQueues},
+    {"job-programs-max", JobRefused},
 };
 
 Kind general_kind(std::string_view error) {
@@ -148,6 +158,16 @@ const limits::Limit* limit_at_start(std::string_view text) {
     return nullptr;
 }
 
+// An error with a code word of its own, such as FULL, is no OverLimit.
+bool names_limit_of(std::string_view error, Kind general, Kind kind) {
+    const bool is_any = kind == OverLimit;
+    if (is_any ? general != Err : !std::ranges::count(kLimits | std::views::values, kind))
+        return false;
+    if (kind == TooManyQueues && general != Err) return false;
+    const limits::Limit* limit = limit_in(error);
+    return limit && (is_any || std::ranges::count(kLimits, std::pair(limit->name, kind)) > 0);
+}
+
 }  // namespace
 
 Kind classify(std::string_view error, std::initializer_list<Kind> specific, Kind named) {
@@ -157,11 +177,13 @@ Kind classify(std::string_view error, std::initializer_list<Kind> specific, Kind
             if (kind == named || kind == wider_kind(named)) return kind;
         return general;
     }
-    for (const Kind kind : specific)
+    for (const Kind kind : specific) {
         for (const Phrase& phrase : kPhrases)
             if (phrase.kind == kind && (phrase.general == None || phrase.general == general) &&
                 has_phrase(error, phrase))
                 return kind;
+        if (names_limit_of(error, general, kind)) return kind;
+    }
     return general;
 }
 

@@ -47,6 +47,13 @@ TEST(ErrorKinds, APhraseCountsOnlyInItsPlace) {
     EXPECT_FALSE(is(execute::kBusy, OverLimit));
 }
 
+TEST(ErrorKinds, ALimitIsKnownByItsNameUnlessThatIsQuoted) {
+    EXPECT_TRUE(is("ERR any words (topics-max), and advice", TooManyTopics));
+    EXPECT_TRUE(is("ERR any words (topics-max), and advice", OverLimit));
+    EXPECT_FALSE(is("ERR the name '(topics-max)' is taken", TooManyTopics, OverLimit));
+    EXPECT_FALSE(is("the program 'cannot run' has no such option", JobRefused));
+}
+
 kv::Reply forwarded(const kv::Reply& reply) {
     wire::Writer out;
     kv::encode_with_kinds(out, reply);
