@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 from _background import beside
+from _cli import asterias
 from _cluster import HOST, ROOT, SMALL_VALUES
 from _rdb import BEYOND, FAR, LARGE, MANY, SAMPLE, fill, redis, relay, transfer
 from _resp import send
@@ -289,6 +290,15 @@ def test_a_repeated_import_brings_no_deleted_key_back(one, tmp_path):
     assert transfer("import", later, [one], "--replace")["imported"] == 4
     assert send(one, [("FLUSHALL",)]) == ["OK"]
     assert transfer("import", later, [one])["imported"] == 4
+
+
+def test_a_repeated_import_writes_a_key_that_was_refused(start_cluster, tmp_path):
+    (node,) = start_cluster(nodes=1).nodes
+    asterias(node, "keyspace", "create", "basket", "--mode", "ap")
+    file = saved(tmp_path / "source", [("HSET", "basket:1", "a", "b"), ("SET", "other", 1)]).file
+    assert listed(transfer("import", file, [node.resp], code=4)) == ["basket:1"]
+    asterias(node, "keyspace", "drop", "basket", "--force")
+    assert transfer("import", file, [node.resp])["imported"] == 1
 
 
 def test_a_repeated_import_lists_the_keys_that_its_source_has_lost(one, tmp_path):

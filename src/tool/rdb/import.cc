@@ -112,6 +112,7 @@ private:
     struct Queued {
         std::string key;
         Digest digest;
+        bool expires = false;
         bool was_written = false;  // by an earlier import
     };
 
@@ -119,8 +120,8 @@ private:
         return deadline_ms != 0 && deadline_ms <= link_.now_ms();
     }
     bool is_final() const { return plan_.names && plan_.mode == Mode::Write; }
-    void note(const rdb::Key& key) const {
-        if (is_final()) plan_.names->in_cluster[key.database].add(key.name, key.deadline_ms != 0);
+    void note(uint64_t database, const std::string& key, bool expires) const {
+        if (is_final()) plan_.names->in_cluster[database].add(key, expires);
     }
     Result<> skip(uint64_t keys);
     Result<> take(const rdb::Key& key);
@@ -154,7 +155,7 @@ Result<> Import::skip(uint64_t keys) {
         progress_.show(reader_.offset(), index);
         TRY(reader_.value(ignore));
         if (is_past(key->deadline_ms) || obstacle(*key, link_.cluster())) continue;
-        note(*key);
+        note(key->database, key->name, key->deadline_ms != 0);
         if (index % (keys / kSampledKeys + 1)) continue;
         link_.select(key->database);
         const auto replies = TRY(link_.ask_all({Link::Command{"EXISTS", key->name}}));
@@ -267,8 +268,7 @@ Result<> Import::take_value(const rdb::Key& key) {
         ++counts_.expired;
         return {};
     }
-    note(key);
-    return write(value, {key.name, digest, was_written});
+    return write(value, {key.name, digest, key.deadline_ms != 0, was_written});
 }
 
 // An existing library, like an existing key, is reported only if it differs.
@@ -302,11 +302,15 @@ Result<> Import::take_library(const std::string& code) {
 }
 
 Result<> Import::write(ImportedValue& value, Queued queued) {
-    if (plan_.mode == Mode::Trial || queued.was_written) {
-        if (!plan_.replace) to_compare_.push_back(std::move(queued));
-    } else if (value.is_small()) {
+    const bool is_due = plan_.mode != Mode::Trial && !queued.was_written;
+    if (is_due && value.is_small()) {
         commands_.push_back(value.command(plan_.replace));
         to_write_.push_back(std::move(queued));
+        return {};
+    }
+    note(database_, queued.key, queued.expires);
+    if (!is_due) {
+        if (!plan_.replace) to_compare_.push_back(std::move(queued));
     } else if (TRY(value.publish(plan_.replace))) {
         ++counts_.imported;
     } else {
@@ -325,7 +329,10 @@ std::string why_not_restored(const resp::Value& error) {
 Result<> Import::flush() {
     const auto replies = TRY(link_.store_all(std::exchange(commands_, {})));
     for (size_t i = 0; i < replies.size(); ++i) {
-        if (replies[i].is_null() || errors::is(replies[i], errors::BusyKey))
+        const bool exists = replies[i].is_null() || errors::is(replies[i], errors::BusyKey);
+        if (exists || !replies[i].is_error())
+            note(database_, to_write_[i].key, to_write_[i].expires);
+        if (exists)
             to_compare_.push_back(std::move(to_write_[i]));
         else if (errors::is(replies[i], errors::BadDump))
             TRY(ledger_.add({database_, to_write_[i].key, why_not_restored(replies[i])}));
