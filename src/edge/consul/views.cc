@@ -124,6 +124,12 @@ json::Object Shown::health_entry() const {
         checks.add(check(state, true));
     for (const names::NamedCheck& one : profile().checks)
         checks.add(check(one.state));
+    // At Consul, each service of an agent has this check, and filters on `Checks` rely on one.
+    if (profile().node_checks.empty() && profile().checks.empty() &&
+        (!instance.profile || (profile().is_of_agent && !names::watches_machine(instance))))
+        checks.add(check({.id = std::string(names::kMachineCheck),
+                          .name = "Serf Health Status",
+                          .status = health::Status::Passing}));
     return json::Object().add("Node", node()).add("Service", service()).add("Checks", checks);
 }
 

@@ -429,3 +429,9 @@ def test_a_service_without_a_check_fails_with_its_machine(start_cluster):
     poll(lambda: "of the instance '10-77-0-9" in run(*why).stdout, PATIENCE, "the warning")
     poll(lambda: set(consul.ids("web?passing")) == {kept, forbidden, "remote"}, PATIENCE, "a loss")
     assert checks()[lost] == [("serfHealth", "critical")]
+
+
+def test_a_filter_on_checks_finds_a_service_without_a_check_of_its_own(consul):
+    consul.register("unchecked", ID="u1", Port=80)
+    assert consul.ids("unchecked?filter=Checks.Status==passing") == ["u1"]
+    assert consul.ids("unchecked?filter=Checks.Status!=passing") == []
