@@ -221,7 +221,7 @@ class StreamWriter(Writer, DataSourceStreamArrowWriter):
 
     def __init__(self, options: Options, schema: StructType, overwrite: bool) -> None:
         super().__init__(options, schema, overwrite)
-        options.allow(["stagingPrefix"])
+        options.allow(["stagingPrefix", "traceparent", "tracestate"])
 
     def commit(self, messages: list[Any], batchId: int) -> None:
         if messages:
