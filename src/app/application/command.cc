@@ -111,8 +111,8 @@ void tell_about(const json::Value& reply) {
                      port.text.str().c_str());
     if (reply.boolean("open"))
         std::fputs(
-            "Clients without a password can still use the data of all applications. To end "
-            "that, run: asterias user set default --no-login\n",
+            "Clients without a password can still log in as the user default. To end that, run: "
+            "asterias user set default --no-login\n",
             stderr);
 }
 

@@ -364,7 +364,7 @@ const Row kRows[] = {
     {"Jobs", "jobs-nice", Kind::Number, 0, 19, "", kStart, "Amount by which the priority of jobs is lower than that of the node, as in nice(1)", AT(jobs.nice)},
     {"Jobs", "jobs-cgroup", Kind::Text, 0, 0, "", kStart, "Folder of a cgroup v2 that is reserved for this node, in which it limits the jobs that have --cpus; by default, its own cgroup if systemd has delegated it", AT(jobs_cgroup)},
     {"Jobs", "jobs-ports-from", Kind::Number, 0, 65535, "", kStart, "First of the TCP ports that jobs and the replicas of PostgreSQL get, or 0 to let the kernel choose them", AT(jobs_first_port)},
-    {"Jobs", "jobs-ports-count", Kind::Number, 1, 65535, "", kStart, "Number of ports in the range that begins at jobs-ports-from; a replica of PostgreSQL needs two", AT(jobs_port_count)},
+    {"Jobs", "jobs-ports-count", Kind::Number, 1, 65535, "", kStart, "Number of ports in the range that begins at jobs-ports-from; a replica of PostgreSQL needs three", AT(jobs_port_count)},
     {"Jobs", "jobs-lease", Kind::Time, 2000, kHour, "", kStart, "If this node loses contact with the cluster, it kills its jobs within this time; after this time, they start on other nodes", AT(jobs.lease)},
     {"Jobs", "sql-wait", Kind::Time, 100, kHour, "", kStart, "Time for which a new connection to an SQL port waits for a primary", AT(sql.wait)},
     {"Jobs", "sql-etcd-history", Kind::Time, 0, 720 * kHour, "", kStart, "Age at which a node with sql-port compacts the revisions of the etcd store while a PostgreSQL server exists, or 0 for never", AT(sql.etcd_history)},

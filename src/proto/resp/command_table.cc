@@ -98,7 +98,7 @@ constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {ConfigGet, "config|get", -3, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Returns the settings whose names match the given patterns", Config},
     {ConfigHelp, "config|help", 2, kAlways, 0, 0, 0, kServer, kLocal, "Lists the subcommands", Config},
     {ConfigResetStat, "config|resetstat", 2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Resets the counters that INFO and LATENCY HISTOGRAM report", Config},
-    {ConfigSet, "config|set", -4, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Changes settings of this node without saving them", Config},
+    {ConfigSet, "config|set", -4, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Changes settings without saving them", Config},
     {DbSize, "dbsize", 1, kReadOnly | kFast, 0, 0, 0, kServer, kSpan, "Returns the number of keys in the database", DbSize},
     {Debug, "debug", -2, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Pauses this connection (SLEEP), if enable-debug-command allows it", Debug},
     {Discard, "discard", 1, kSession | kFast | kAllowBusy, 0, 0, 0, kTransactions, kBatch, "Drops the commands queued since MULTI and stops watching keys", Discard},

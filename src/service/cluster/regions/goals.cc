@@ -170,8 +170,7 @@ std::string advice_for_application(const catalogue::Catalogue& known, std::strin
         return "Move that data to the application's own names, and run asterias app set " + name +
                " --names none";
     return "Only asterias restore --app " + name +
-           " can move it, and that keeps only the present version of each file. Follow the steps "
-           "in docs/operate/regions.md, Applications";
+           " can move it. Follow the steps in docs/operate/regions.md, Applications";
 }
 
 admin::Placement placement_of(const ClusterView& seen, const BalanceOptions& options) {
