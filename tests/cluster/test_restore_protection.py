@@ -236,18 +236,26 @@ def test_a_queue_comes_back_with_its_bindings_and_only_under_its_policy(start_cl
     assert (info["ready"], info["max_length"]) == (2, 9)
 
 
+@pytest.mark.parametrize("what", ["--topic shop.log --without-users", "--app shop --id latest --yes"])
 @pytest.mark.parametrize("changed", ["old", "new"])
-def test_a_topic_keeps_the_retention_that_it_had_from_its_cluster(start_cluster, tmp_path, changed):
+def test_a_topic_keeps_the_retention_that_it_had_from_its_cluster(
+    start_cluster, tmp_path, changed, what
+):
     nodes = {name: alone(start_cluster, kafka=True) for name in ("old", "new")}
     with Wire(nodes[changed]) as wire:
         default = AlterConfigsRequest[0]([(4, "", [("log.retention.ms", "3600000")])], False)
         assert wire.ask(default).resources[0][0] == 0
-    surely(nodes["old"], "TOPIC.CREATE", "log")
-    surely(nodes["old"], "TOPIC.APPEND", "log", "record")
-    told(nodes["old"], "backup", tmp_path / "store")
-    told(nodes["new"], "restore", tmp_path / "store", "--topic", "log")
-    old, new = (fields(node.call("TOPIC.INFO", "log"))["settings"] for node in nodes.values())
-    assert fields(new)["retention.ms"] == fields(old)["retention.ms"]
+    for node in nodes.values():
+        add_user(node, "root", "--role", "admin")
+    if "--app" in what:
+        order(nodes["old"], "app", "create", "shop")
+    with logged_in(nodes["old"], "root") as old, logged_in(nodes["new"], "root") as new:
+        old.call("TOPIC.CREATE", "shop.log")
+        old.call("TOPIC.APPEND", "shop.log", "record")
+        order(nodes["old"], "backup", tmp_path / "store")
+        order(nodes["new"], "restore", tmp_path / "store", *what.split())
+        then, now = (fields(root.call("TOPIC.INFO", "shop.log"))["settings"] for root in (old, new))
+    assert fields(now)["retention.ms"] == fields(then)["retention.ms"]
 
 
 def test_a_record_above_a_lowered_limit_is_found_before_the_first_write(start_cluster, tmp_path):

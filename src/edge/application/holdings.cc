@@ -289,12 +289,17 @@ port::Task<Result<edge::TopicPtr>> AdminRunner::find_topic(std::string name) {
 
 port::Task<Result<void>> AdminRunner::store_topic(topic::Topic wanted, bool is_new,
                                                   std::string cursor) {
-    const auto edit = [wanted](topic::Topic& topic) {
-        std::tie(topic.partitions, topic.settings, topic.source, topic.owner) =
-            std::tie(wanted.partitions, wanted.settings, wanted.source, wanted.owner);
-        return Result<>();
-    };
     const auto ask = [&](edge::Topics& topics, auto done) {
+        // The saved topic had the built-in value of a setting that it lacks.
+        for (const std::string_view name : kRetentionSettings)
+            if (topic::given_value(topics.defaults().of_topics, name) &&
+                !topic::given_value(wanted.settings, name))
+                std::ignore = topic::set(wanted.settings, name, topic::value_of({}, name));
+        const auto edit = [wanted](topic::Topic& topic) {
+            std::tie(topic.partitions, topic.settings, topic.source, topic.owner) =
+                std::tie(wanted.partitions, wanted.settings, wanted.source, wanted.owner);
+            return Result<>();
+        };
         auto order = is_new ? topics.creation(wanted) : edge::Topics::alteration(wanted.name, edit);
         order.feed_cursor = cursor;
         topics.change({std::move(order)}, edge::Topics::Mode::Change, std::move(done));

@@ -8,6 +8,7 @@
 #include "facet/memcached/items.h"
 #include "facet/topic_commands/api.h"
 #include "port/co_try.h"
+#include "proto/policy/acl.h"
 
 namespace asterias::edge_application {
 namespace {
@@ -46,23 +47,36 @@ kv::Command puts_of(const std::vector<SmallData::EtcdKey>& keys) {
     return etcd::command_of(etcd::Step::Txn, etcd::Effect::Grows, encode(txn));
 }
 
-// Object lock is never turned off, and keeps versioning enabled. A block of public access stays.
-std::vector<kv::Command> calls_for(const SmallData::Bucket& saved, const file::Versioning& present,
+// Blocks of public access and of ACLs stay. A bucket that has existed all the time gets back no
+// grant that has been revoked.
+std::string text_to_set(const file::Document& saved, std::string_view present, bool is_same) {
+    using Kind = file::Document::Kind;
+    if (!present.empty() && (saved.kind == Kind::PublicAccess ||
+                             (saved.kind == Kind::Ownership && present == policy::kOwnerEnforced)))
+        return std::string(present);
+    if (saved.kind != Kind::Acl || !is_same || saved.text.empty() || saved.text == present)
+        return saved.text;
+    return policy::Acl::parse(saved.text).within(policy::Acl::parse(present)).text();
+}
+
+// Neither object lock nor versioning is turned off.
+std::vector<kv::Command> calls_for(const SmallData::Bucket& saved, const file::FoundBucket& found,
                                    const file::Settings& settings) {
+    const file::Versioning& present = found.versioning;
     using State = file::Versioning::State;
     const std::string& name = saved.shown.name;
     const file::Versioning& versioning = saved.versioning;
     std::vector<kv::Command> calls{file::command_of(file::SetEventRules{name, saved.events.rules})};
     const auto add = [&calls](const auto& call) { calls.push_back(file::command_of(call)); };
-    if (versioning.state != State::Off && !present.has_object_lock)
+    if (versioning.state != State::Off && present.state != State::Enabled)
         add(file::SetVersioning{name, versioning.state == State::Enabled});
     if (versioning.has_object_lock || present.has_object_lock)
         add(file::SetObjectLock{name, versioning.retention});
-    for (const file::Document& document : saved.settings.documents)
-        if (settings.text_of(document.kind) != document.text &&
-            (document.kind != file::Document::Kind::PublicAccess ||
-             settings.text_of(document.kind).empty()))
-            add(file::SetDocument{name, document});
+    for (const file::Document& document : saved.settings.documents) {
+        const std::string_view now = settings.text_of(document.kind);
+        std::string text = text_to_set(document, now, found.created_ms == saved.shown.created_ms);
+        if (text != now) add(file::SetDocument{name, {document.kind, std::move(text)}});
+    }
     for (const file::ArrivalRule& rule : saved.shown.arrivals)
         add(file::SetArrivals{name, rule});
     return calls;
@@ -84,7 +98,7 @@ port::Task<Result<void>> load_bucket(AdminRunner& admin_runner, SmallData::Bucke
                       read = file::command_of(file::ReadSettings{name});
     const auto found = CO_TRY(co_await tell_bucket<file::FoundBucket>(admin_runner, name, search));
     const auto settings = CO_TRY(co_await tell_bucket<file::Settings>(admin_runner, name, read));
-    for (const auto calls = calls_for(saved, found.versioning, settings); const auto& call : calls)
+    for (const auto calls = calls_for(saved, found, settings); const auto& call : calls)
         CO_TRY(co_await tell_bucket<file::Nothing>(admin_runner, name, call));
     co_return Result<void>();
 }

@@ -14,6 +14,11 @@ namespace asterias::edge_application {
 // The service and the ID of an instance that exists while the application is partly restored.
 inline std::string restore_mark_of(const std::string& name) { return "asterias-restore-" + name; }
 
+// These decide which records a topic deletes, so a restored topic keeps their values, even if it
+// had them from the defaults of its cluster.
+inline constexpr std::string_view kRetentionSettings[] = {"cleanup.policy", "retention.bytes",
+                                                          "retention.ms"};
+
 struct SmallData {
     struct EtcdKey {
         Bytes key{}, value{};

@@ -7,6 +7,7 @@
 #include "facet/file/multipart.h"
 #include "facet/file/objects.h"
 #include "facet/file/versioning.h"
+#include "proto/policy/acl.h"
 
 namespace asterias::file {
 namespace {
@@ -25,13 +26,21 @@ Lock stronger_of(const Store& store, const Lock& present, Lock saved) {
     return saved;
 }
 
+// A version that the bucket still has gets back no grant that has been revoked.
+Labels narrower_of(const Labels& present, Labels saved) {
+    if (!saved.acl.empty() && saved.acl != present.acl)
+        saved.acl = policy::Acl::parse(saved.acl).within(policy::Acl::parse(present.acl)).text();
+    return saved;
+}
+
 FileOutcome<Nothing> keep_version(Store& store, StoredBucket& bucket, const Step& step, Name name) {
     const Bytes before = members::encode(name);
     name.lock = stronger_of(store, name.lock, step.name.lock);
     if (name.noncurrent_ms != 0 && step.name.noncurrent_ms != 0)
         name.noncurrent_ms = step.name.noncurrent_ms;
-    if (members::encode(labels_of(store, name)) != members::encode(step.labels)) {
-        set_labels(store, name, step.labels);
+    const Labels present = labels_of(store, name), labels = narrower_of(present, step.labels);
+    if (members::encode(present) != members::encode(labels)) {
+        set_labels(store, name, labels);
         bucket.has_changed = true;
     }
     if (members::encode(name) != before) rewrite_version(store, bucket, step.key, name);
@@ -49,12 +58,13 @@ FileOutcome<Nothing> write_version(Store& store, StoredBucket& bucket, const Ste
     if (step.upload != 0)
         manifest.extents =
             TRY(take_parts(store, {bucket.shown.name, step.key}, step.upload, name.entry.bytes));
+    const Labels labels = is_same ? narrower_of(labels_of(store, *old), step.labels) : step.labels;
     if (old) destroy_version(store, bucket, step.key, *old);
     if (is_same) name.lock = stronger_of(store, old->lock, name.lock);
     name.has_blobs = !manifest.extents.empty();
     name.is_shared = false;
     name.labels = 0;
-    set_labels(store, name, step.labels);
+    set_labels(store, name, labels);
     store.head.last_id = std::max(store.head.last_id, name.sequence);
     if (!name.is_marker) {
         name.entry.version = step.upload != 0 ? step.upload : store.new_id();
@@ -103,7 +113,8 @@ FileOutcome<Nothing> reinstate(Store& store, const Reinstate& call) {
     for (const Step& step : call.steps)
         TRY(take_step(store, bucket, step));
     Versioning& versioning = bucket.versioning;
-    if (call.ends_versioning && !versioning.has_object_lock && versioning.history == History())
+    if (call.ends_versioning && versioning.state == Versioning::State::Suspended &&
+        versioning.history == History())
         versioning.state = Versioning::State::Off;
     if (!call.lifecycle.empty()) {
         TRY(set_document(store, {call.bucket, {Document::Kind::Lifecycle, call.lifecycle}}));

@@ -1,6 +1,6 @@
 // facet/file/reinstating.h: puts versions back as a backup has them, with their IDs and times
 // (ADR 0109).
-// 1. It causes no event, and never weakens a lock.
+// 1. It causes no event, never weakens a lock, and widens the ACL of no version that exists.
 // 2. Each step is atomic and may be repeated. A refusal leaves the steps before it done.
 // Threading: pure functions.
 #pragma once
@@ -44,7 +44,7 @@ struct Reinstate {
     };
     std::string bucket{};
     std::vector<Step> steps{};
-    bool ends_versioning = false;   // unless the bucket has older versions or object lock
+    bool ends_versioning = false;   // if it is suspended, and the bucket has no older versions
     std::vector<Waiting> events{};  // these are added to their outboxes each time
     std::string lifecycle{};        // rules to put, which begin with a pause
     WIRE_FIELDS(bucket, steps, ends_versioning, events, lifecycle)

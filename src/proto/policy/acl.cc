@@ -47,6 +47,15 @@ std::string Acl::text() const {
 
 bool Acl::is_public() const { return std::ranges::any_of(grants, &Grant::is_public); }
 
+Acl Acl::within(const Acl& other) const {
+    Acl narrower = *this;
+    std::erase_if(narrower.grants, [&](const Grant& one) {
+        return (one.grantee != Grantee::User || one.user != owner) &&
+               std::ranges::count(other.grants, one) == 0;
+    });
+    return narrower;
+}
+
 std::optional<Permission> permission_for(Action action, Subject subject_of_acl) {
     using enum Action;
     struct Row {

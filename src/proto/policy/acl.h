@@ -39,6 +39,8 @@ struct Acl {
     static Acl parse(std::string_view text);
     std::string text() const;
     bool is_public() const;
+    // Returns this ACL without the grants that `other` lacks. Its owner keeps its own.
+    Acl within(const Acl& other) const;
     bool operator==(const Acl&) const = default;
 };
 

@@ -124,6 +124,7 @@ private:
     Result<> files(Stage stage);
     Result<> buckets(Stage stage);
     Result<std::optional<chunk::Code>> code_for(const std::string& bucket);
+    Result<int64_t> created_ms_of(const std::string& bucket);
     Result<> topics(Stage stage);
     Result<> check_topic(const std::string& name);
     Result<> groups(Stage stage);
@@ -404,17 +405,21 @@ Result<std::optional<chunk::Code>> ApplicationRestore::code_for(const std::strin
     const auto saved =
         TRY(names.get_as<file::StoredBucket>(kv::key_of(file::Table::Bucket, bucket)));
     if (!saved) return std::nullopt;
-    for (api::FileBuckets list; !is_copy();) {
+    if (!is_copy() && TRY(created_ms_of(bucket)) == saved->shown.created_ms) return std::nullopt;
+    return saved->code;
+}
+
+// Returns 0 if the cluster has no such bucket.
+Result<int64_t> ApplicationRestore::created_ms_of(const std::string& bucket) {
+    for (api::FileBuckets list;;) {
         const resp::Value page = TRY(cluster_.link().demand(list));
-        if (page.items.empty()) break;
+        if (page.items.empty()) return 0;
         for (const resp::Value& item : page.items) {
             const auto row = kv::from_reply<api::BucketRow>(item);
-            if (row.name == bucket && row.created_ms == saved->shown.created_ms)
-                return std::nullopt;
+            if (row.name == bucket) return row.created_ms;
             list.after = row.name;
         }
     }
-    return saved->code;
 }
 
 // The code comes before the files, so that they need no conversion.
@@ -458,12 +463,18 @@ Result<> ApplicationRestore::notifications(Stage stage) {
             left_out_.push_back("the notifications of " + name + " for " + target.name + kPassedOn);
             return true;
         };
+        if (!is_new_) {
+            const resp::Value now = TRY(cluster_.link().ask(api::FilePolicy{name}));
+            if (now.is_error() && !errors::is(now, errors::NotFound)) return refusal(now);
+            data.narrow_by(now.is_error() ? "" : now.text.str(), TRY(created_ms_of(name)));
+        }
         TRY(data.add_bucket(name, is_lost));
-        if (stage != Stage::Check || is_new_) continue;
-        const resp::Value policy = TRY(cluster_.link().ask(api::FilePolicy{name}));
-        if (!policy.is_error() && policy.text.view() != data.policy.value_or(policy.text.str()))
-            notes_.push_back("the bucket " + name +
-                             " gets its policy of that time; check whom it admits");
+        if (stage != Stage::Check) continue;
+        for (const std::string& one : data.policy.revoked)
+            notes_.push_back("the policy of the bucket " + name +
+                             " does not get back this revoked grant: " + one);
+        for (const std::string& one : data.policy.kept)
+            notes_.push_back("the policy of the bucket " + name + " keeps this newer Deny: " + one);
     }
     if (!is_copy()) TRY(data.add_events(claims_));
     return data.flush();

@@ -1,6 +1,7 @@
 #include "tool/fetch/small_data.h"
 
 #include "base/big_endian.h"
+#include "base/text.h"
 #include "facet/consumer/records.h"
 #include "facet/etcd/store.h"
 #include "facet/file/events/calls.h"
@@ -30,25 +31,79 @@ void aim_at_bucket(json::Value& resource, const std::string& bucket) {
                                                        : ""));
 }
 
+using Statements = std::vector<json::Value>;
+
+Statements statements_of(const json::Value& policy) {
+    if (!policy.has("Statement")) return {};
+    const json::Value& listed = policy["Statement"];
+    return listed.kind == json::Value::Kind::Array ? listed.items : Statements{listed};
+}
+
+bool denies(const json::Value& statement) { return statement.string("Effect") == "Deny"; }
+
+std::string policy_of(const std::string& version, Statements statements) {
+    if (statements.empty()) return "";
+    json::Object policy;
+    if (!version.empty()) policy.add("Version", version);
+    const json::Value all{.kind = json::Value::Kind::Array, .items = std::move(statements)};
+    return policy.add("Statement", json::Raw{json::document_of(all)}).text();
+}
+
+// Clients differ in the order of members, and in whether they put a single value into a list.
+std::string meaning_of(const json::Value& value) {
+    const bool has_names = value.kind == json::Value::Kind::Object;
+    if (!has_names && value.kind != json::Value::Kind::Array) return json::document_of(value);
+    std::set<std::string> parts;
+    for (size_t i = 0; i < value.items.size(); i += has_names ? 2 : 1)
+        if (!has_names)
+            parts.insert(meaning_of(value.items[i]));
+        else if (value.items[i].text.view() != "Sid")
+            parts.insert(json::document_of(value.items[i]) + meaning_of(value.items[i + 1]));
+    const std::string all = join_text(parts, ",");
+    return !has_names && parts.size() == 1 ? all : "(" + all + ")";
+}
+
 }  // namespace
 
 std::string denials_for(const std::string& bucket, std::string_view policy) {
     const json::Value whole = json::parse_or_null(policy);
-    const json::Value& listed = whole["Statement"];
-    json::Value denials{.kind = json::Value::Kind::Array};
-    for (json::Value one :
-         listed.kind == json::Value::Kind::Array ? listed.items : std::vector{listed}) {
-        if (one.string("Effect") != "Deny") continue;
+    Statements denials = statements_of(whole);
+    std::erase_if(denials, std::not_fn(denies));
+    for (json::Value& one : denials)
         for (size_t i = 0; i + 1 < one.items.size(); i += 2)
             if (const std::string name = one.items[i].text.str();
                 name == "Resource" || name == "NotResource")
                 aim_at_bucket(one.items[i + 1], bucket);
-        denials.items.push_back(std::move(one));
-    }
-    if (denials.items.empty()) return "";
-    json::Object copy;
-    if (whole.has("Version")) copy.add("Version", whole.string("Version"));
-    return copy.add("Statement", json::Raw{json::document_of(denials)}).text();
+    return policy_of(whole.string("Version"), std::move(denials));
+}
+
+NarrowedPolicy narrowed(std::string_view saved, std::string_view present, bool drops_grants) {
+    const json::Value then = json::parse_or_null(saved), now = json::parse_or_null(present);
+    const Statements of_then = statements_of(then), of_now = statements_of(now);
+    const auto meanings = [](const Statements& all) {
+        std::set<std::string> found;
+        for (const json::Value& one : all)
+            found.insert(meaning_of(one));
+        return found;
+    };
+    const std::set<std::string> meant_then = meanings(of_then), meant_now = meanings(of_now);
+    NarrowedPolicy result{std::string(saved)};
+    Statements all;
+    for (const json::Value& one : of_then)
+        if (drops_grants && !denies(one) && !meant_now.contains(meaning_of(one)))
+            result.revoked.push_back(json::document_of(one));
+        else
+            all.push_back(one);
+    for (const json::Value& one : of_now)
+        if (denies(one) && !meant_then.contains(meaning_of(one))) {
+            result.kept.push_back(json::document_of(one));
+            all.push_back(one);
+        }
+    // The later version of the language gives variables their meaning.
+    if (!result.revoked.empty() || !result.kept.empty())
+        result.text =
+            policy_of(std::max(then.string("Version"), now.string("Version")), std::move(all));
+    return result;
 }
 
 Result<> SmallDataReader::flush() {
@@ -151,7 +206,7 @@ Result<> SmallDataReader::add_bucket(const std::string& name, const IsLost& is_l
     using file::Table;
     const Records records = TRY(job_.source.records_of(kv::Facet::Files));
     const auto stored = TRY(records.get_as<file::StoredBucket>(kv::key_of(Table::Bucket, name)));
-    policy.reset();
+    policy = {};
     if (!stored) return {};
     SmallData::Bucket bucket{
         stored->shown, stored->versioning,
@@ -170,16 +225,19 @@ Result<> SmallDataReader::add_bucket(const std::string& name, const IsLost& is_l
             if (one.kind == Policy) one.text = denials_for(job_.as, one.text);
     }
     const file::Settings saved = std::exchange(bucket.settings, {});
-    policy = saved.text_of(Policy);
+    policy = narrowed(saved.text_of(Policy), present_.first,
+                      present_.second == stored->shown.created_ms);
     for (auto kind = Policy; kind <= Lifecycle; kind = decltype(kind)(std::to_underlying(kind) + 1))
         if (is_final || kind == Lifecycle)
-            bucket.settings.documents.push_back(
-                {kind, kind == Lifecycle ? "" : std::string(saved.text_of(kind))});
+            bucket.settings.documents.push_back({kind, kind == Lifecycle ? ""
+                                                       : kind == Policy
+                                                           ? policy.text
+                                                           : std::string(saved.text_of(kind))});
     if (!interim_policy_.empty()) {
         std::vector<file::Document>& documents = bucket.settings.documents;
         std::erase_if(documents, [](const auto& one) { return one.text.empty(); });
         std::erase_if(documents, [](const auto& one) { return one.kind == Policy; });
-        documents.push_back({Policy, is_final ? *policy : interim_policy_});
+        documents.push_back({Policy, is_final ? policy.text : interim_policy_});
     }
     for (const file::EventRule& rule : std::exchange(bucket.events.rules, {}))
         if (is_final && !TRY(is_lost(rule.target))) bucket.events.rules.push_back(rule);

@@ -11,6 +11,14 @@ namespace asterias::app::fetch {
 // text if there are none.
 std::string denials_for(const std::string& bucket, std::string_view policy);
 
+struct NarrowedPolicy {
+    std::string text{};
+    std::vector<std::string> revoked{}, kept{};  // the statements in which it differs from `saved`
+};
+// Returns a policy that admits nobody whom one of the two refuses. It has the denials of both, and
+// the grants of `saved`. With `drops_grants`, it has only those that `present` has too.
+NarrowedPolicy narrowed(std::string_view saved, std::string_view present, bool drops_grants);
+
 class SmallDataReader {
 public:
     // `job` names the application, and has a loaded source. `take` gets each encoded SmallData.
@@ -27,14 +35,18 @@ public:
     // Lets add_bucket() serve a bucket that no pause protects. The bucket has this policy until it
     // gets all its settings, and keeps each document of which none was saved.
     void close_with(std::string interim_policy) { interim_policy_ = std::move(interim_policy); }
+    // Lets add_bucket() narrow the saved policy by that of the bucket in the cluster.
+    void narrow_by(std::string present, int64_t created_ms) {
+        present_ = {std::move(present), created_ms};
+    }
     // Adds the events that waited for the queues and topics of these claims.
     Result<> add_events(const std::vector<users::Claim>& claims);
     Result<> add_topic(edge_application::SmallData::Topic topic);
     Result<> add_offsets(const std::vector<users::Claim>& claims);
     Result<> flush();
 
-    uint64_t znodes = 0;                // that were added
-    std::optional<std::string> policy;  // of the last bucket, if it was saved
+    uint64_t znodes = 0;    // that were added
+    NarrowedPolicy policy;  // of the last bucket
 
 private:
     Result<> note_added(size_t bytes);
@@ -42,6 +54,7 @@ private:
     const Job job_;
     const TakePart take_;
     std::string interim_policy_;
+    std::pair<std::string, int64_t> present_;
     edge_application::SmallData part_;
     size_t count_ = 0, bytes_ = 0;
 };

@@ -6,6 +6,7 @@
 #include "core/catalogue/units.h"
 #include "core/users/kafka.h"
 #include "core/users/rules.h"
+#include "edge/application/small_data.h"
 #include "facet/consumer/records.h"
 #include "facet/topic/records.h"
 #include "facet/topic_commands/api.h"
@@ -18,11 +19,7 @@
 namespace asterias::app::fetch {
 namespace {
 
-// These decide which records a topic deletes, so a restored topic keeps their values, even if it
-// had them from the defaults of its cluster.
-constexpr std::string_view kRetentionSettings[] = {"cleanup.policy", "retention.bytes",
-                                                   "retention.ms"};
-
+using edge_application::kRetentionSettings;
 using topic::Part, topic::with_number;
 
 constexpr size_t kRecordBytesAtOnce = 1024 * 1024;

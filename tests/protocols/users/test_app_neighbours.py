@@ -124,7 +124,7 @@ def test_versions_come_back_as_they_were_and_no_lock_is_broken(node, tmp_path):
     assert operate(node, "verify", "@files").returncode == 0
 
 
-def test_newer_settings_of_a_bucket_end(node, tmp_path):
+def test_newer_settings_of_a_bucket_end_except_versioning(node, tmp_path):
     s3, bucket = App(node, "plain").s3, {"Bucket": "plain"}
     s3.put_object(**bucket, Key="a", Body=100_000 * b"o", Tagging="a=b")
     order(node, "backup", tmp_path)
@@ -135,7 +135,7 @@ def test_newer_settings_of_a_bucket_end(node, tmp_path):
     s3.delete_object_tagging(**bucket, Key="a")
     s3.put_object(**bucket, Key="a", Body=b"new")
     restore(node, tmp_path, "plain")
-    assert "Status" not in s3.get_bucket_versioning(**bucket)
+    assert s3.get_bucket_versioning(**bucket)["Status"] == "Enabled"
     assert len(s3.get_bucket_acl(**bucket)["Grants"]) == 1
     restored = s3.get_object(**bucket, Key="a")
     assert (restored["TagCount"], restored["Body"].read()) == (1, 100_000 * b"o")
@@ -302,3 +302,30 @@ def test_a_restore_undoes_neither_a_pause_nor_a_block_of_public_access(node, tmp
     order(node, "app", "set", "breached", "--no-paused")
     kept = app.s3.get_public_access_block(Bucket="breached")["PublicAccessBlockConfiguration"]
     assert kept["RestrictPublicBuckets"]
+
+
+def test_a_restore_admits_nobody_who_was_refused_then_or_is_refused_now(node, tmp_path):
+    s3, bucket = App(node, "portal").s3, {"Bucket": "portal"}
+
+    def rule(effect, folder):
+        resource = f"arn:aws:s3:::portal/{folder}/*"
+        return {"Effect": effect, "Principal": "*", "Action": "s3:GetObject", "Resource": resource}
+
+    def put_policy(*rules):
+        s3.put_bucket_policy(**bucket, Policy=json.dumps({"Statement": rules}))
+
+    put_policy(rule("Allow", "same"), rule("Allow", "revoked"), rule("Deny", "old"))
+    s3.put_bucket_acl(**bucket, ACL="public-read")
+    s3.put_object(**bucket, Key="page", Body=b"text")
+    s3.put_object_acl(**bucket, Key="page", ACL="public-read")
+    order(node, "backup", tmp_path)
+    respelled = rule("Allow", "same") | {"Sid": "named", "Action": ["s3:GetObject"]}
+    put_policy(respelled, rule("Allow", "newer"), rule("Deny", "new"))
+    s3.put_bucket_acl(**bucket, ACL="private")
+    s3.put_object_acl(**bucket, Key="page", ACL="private")
+    notes = str(restore(node, tmp_path, "portal")["notes"])
+    assert "portal/revoked/" in notes and "portal/new/" in notes and "portal/same/" not in notes
+    rules = json.loads(s3.get_bucket_policy(**bucket)["Policy"])["Statement"]
+    assert rules == [rule("Allow", "same"), rule("Deny", "old"), rule("Deny", "new")]
+    for acl in s3.get_bucket_acl(**bucket), s3.get_object_acl(**bucket, Key="page"):
+        assert "AllUsers" not in str(acl["Grants"])
