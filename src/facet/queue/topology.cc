@@ -280,7 +280,12 @@ Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connec
     if (!stored) TRY(check_line_breaks(name, "queue"));
     if (!stored) return create_queue(store, std::move(asked));
     const Origin origin = stored->definition.origin;
-    if (is_declared || !asked.owner.empty() || stored->state.consumers > 0) {
+    // Many clients ask for auto-delete by default. That must not end a queue that is meant to stay.
+    const State& state = stored->state;
+    const bool would_end = (asked.flags & flag::kAutoDelete || asked.settings.unused_ms != kNone) &&
+                           (origin == Origin::Created ||
+                            state.ready + state.delayed + state.unacked > 0 || stored->is_remote());
+    if (is_declared || would_end || !asked.owner.empty() || state.consumers > 0) {
         TRY(compare_queue(asked, stored->definition));
         return *stored;
     }

@@ -124,6 +124,19 @@ def test_a_declaration_completes_the_settings_of_a_created_queue(node, channel):
     assert shown["overflow"] == b"reject-publish"
 
 
+@pytest.mark.parametrize("asked", [{"auto_delete": True}, {"arguments": {"x-expires": 9000}}])
+def test_no_declaration_gives_an_end_to_a_queue_that_is_meant_to_stay(node, asked):
+    created, filled, emptied = new_name(), new_name(), new_name()
+    surely(node, "QUEUE.CREATE", created)
+    for queue in filled, emptied:
+        surely(node, "QUEUE.PUT", queue, "job")
+    surely(node, "QUEUE.PURGE", emptied)
+    with connect(node.amqp) as connection:
+        for queue in created, filled:
+            assert refusal(connection, lambda c, q=queue: c.queue_declare(q, **asked))[0] == 406
+        connection.channel().queue_declare(emptied, **asked)
+
+
 @pytest.mark.parametrize("arguments", [{}, {"x-overflow": "reject-publish"}], ids=str)
 def test_each_setting_of_a_declared_queue_changes_only_itself(node, channel, arguments):
     for option, value, name in [
