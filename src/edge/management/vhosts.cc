@@ -6,11 +6,13 @@
 namespace asterias::edge_management {
 namespace {
 
-json::Object metadata_of(const json::Value& given) {
-    const std::string type = given.string("default_queue_type");
+// A member that `given` lacks keeps its stored value.
+json::Object metadata_of(const json::Value& stored, const json::Value& given = {}) {
+    std::string type = given.string("default_queue_type");
+    if (type.empty() || type == "undefined") type = stored.string("default_queue_type");
     json::Object metadata;
-    metadata.add("description", given.string("description"))
-        .add("tags", json::Array::of(tags_in(given)));
+    metadata.add("description", (given.has("description") ? given : stored).string("description"))
+        .add("tags", json::Array::of(tags_in(given.has("tags") ? given : stored)));
     metadata.add("default_queue_type", type.empty() || type == "undefined" ? "classic" : type);
     return metadata;
 }
@@ -133,9 +135,14 @@ Job<Response> put_vhost(Visit& visit) {
     if (CO_TRY(flag_in(body, "tracing"))) co_return bad_request("tracing is not supported");
     if (body.string("default_queue_type") == "stream")
         co_return bad_request("streams are not supported");
-    const std::string metadata = metadata_of(body).text();
-    const bool is_plain = metadata == metadata_of({}).text();
     const kv::Reply is_new = CO_TRY(co_await visit.run(api::VhostCreate{host}));
+    json::Value stored;
+    if (is_new.integer == 0) {
+        const kv::Reply reply = CO_TRY(co_await visit.read(api::VhostGetMeta{host}));
+        stored = json::parse_or_null(reply.text.view());
+    }
+    const std::string metadata = metadata_of(stored, body).text();
+    const bool is_plain = metadata == metadata_of({}).text();
     if (!is_plain || is_new.integer == 0)
         CO_TRY(co_await visit.run(api::VhostSetMeta{host, is_plain ? "{}" : metadata}));
     co_return created_or_kept(is_new.integer != 0);

@@ -106,6 +106,8 @@ def test_a_vhost_keeps_its_description_and_goes_with_its_contents(api, broker):
     part(api.get(f"vhosts/{name}"), {"name": vhost, **wanted})
     assert api.get(f"vhost-limits/{name}") == []
     assert api.status("PUT", f"vhosts/{name}") == 204
+    assert api.status("PUT", f"vhosts/{name}", {"description": "mail"}) == 204
+    part(api.get(f"vhosts/{name}"), wanted | {"description": "mail"})
     user, _ = new_user(api, "", name)
     api.create(f"queues/{name}/q", durable=True)
     api.create(f"exchanges/{name}/e", type="topic")
