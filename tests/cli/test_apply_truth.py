@@ -6,8 +6,10 @@ import shutil
 import pytest
 from _cli import CHECK_FAILED, DONE, REFUSED, USAGE, assert_contains, asterias, finished, told
 from _cluster import Cluster
+from _kafka import Wire
 from _s3 import client
 from _tap import PATIENCE, poll
+from kafka.protocol.admin import AlterConfigsRequest
 
 pytestmark = pytest.mark.cluster(nodes=1)
 
@@ -86,6 +88,17 @@ def test_an_export_fails_with_the_names_of_what_it_lacks(node, apply):
     for line in lines:
         asterias(node, *line.split())
     assert_contains(asterias(node, "apply", "--export", code=CHECK_FAILED), *lines.values())
+
+
+def test_an_export_names_the_defaults_of_topics_and_queues(start_cluster):
+    (node,) = start_cluster(nodes=1, kafka=True).nodes
+    with Wire(node) as wire:
+        default = AlterConfigsRequest[0]([(4, "", [("log.retention.ms", "-1")])], False)
+        assert wire.ask(default).resources[0][0] == 0
+    node.call("VHOST.CREATE", "mail")
+    node.call("VHOST.SETMETA", "mail", '{"default_queue_type": "quorum"}')
+    said = asterias(node, "apply", "--export", code=CHECK_FAILED)
+    assert_contains(said, "log.retention.ms", "queue type of the virtual host mail")
 
 
 def test_roles_and_rules_do_not_replace_each_other(node, apply):

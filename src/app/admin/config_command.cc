@@ -1,11 +1,13 @@
 // asterias config set, unset and list: cluster-wide settings, and the nodes that do not use them.
 #include <cstdio>
+#include <set>
 
 #include "app/admin/invocation.h"
 #include "app/config/cluster.h"
 #include "client/console/json_output.h"
 #include "core/site/phase.h"
 #include "core/users/section.h"
+#include "facet/topic/calls.h"
 #include "service/cluster/access.h"
 #include "wire/admin/nodes.h"
 
@@ -16,8 +18,21 @@ AdminReply list_settings(const AdminTarget& target, const Arguments& arguments) 
     node::ClusterAccess& access = target.access;
     if (const uint64_t wanted = arguments.number("generation").value_or(0))
         co_await access.pause(node::ClusterAccess::kAsk, wanted - 1);
-    co_return to_json(admin::Settings{access.catalogue()->generation, target.settings.cluster,
-                                      target.settings.unused});
+    json::Object reply = to_json(admin::Settings{access.catalogue()->generation,
+                                                 target.settings.cluster, target.settings.unused});
+    // Kafka's clients store the settings of brokers with the list of topics.
+    const kv::Command list = topic::command_of(topic::List{.count = 0});
+    if (arguments.number("generation").value_or(0) || !access.group_of(list.facet) ||
+        access.lacks_leader(list.facet))
+        co_return reply;
+    const Result<kv::Reply> answer = co_await access.ask_facet(list);
+    std::set<std::string> names;
+    if (const auto page = kv::answer_in<topic::Listing>(answer.value_or(kv::Reply())))
+        for (const topic::Defaults::Given& broker : page->defaults.given)
+            for (const topic::Setting& setting : broker.settings)
+                names.insert(setting.name);
+    if (!names.empty()) reply.add("kafka_settings", json::Array::of(names));
+    co_return reply;
 }
 
 AdminReply change_setting(const AdminTarget& target, const Arguments& arguments) {

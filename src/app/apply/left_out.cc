@@ -3,6 +3,7 @@
 #include "client/console/text.h"
 #include "client/reply_map.h"
 #include "facet/names/api.h"
+#include "facet/queue/api.h"
 #include "facet/route/api.h"
 
 namespace asterias::app::apply {
@@ -51,6 +52,16 @@ Result<> find_services(Cluster& cluster) {
     return {};
 }
 
+Result<> find_metadata_of_vhosts(Cluster& cluster) {
+    for (const resp::Value& host : TRY(cluster.list(api::VhostList{}))) {
+        const resp::Value metadata = TRY(cluster.ask(api::VhostGetMeta{host.text}));
+        if (json::parse_or_null(metadata.text.view()).string("default_queue_type") == "quorum")
+            cluster.leave_out("the default queue type of the virtual host " +
+                              shown(host.text.str()));
+    }
+    return {};
+}
+
 }  // namespace
 
 Result<> find_left_out(Cluster& cluster) {
@@ -66,11 +77,15 @@ Result<> find_left_out(Cluster& cluster) {
             cluster.leave_out(noun + shown(one.string("name")));
         if (reply["account"].has("directory")) cluster.leave_out("the ACME account");
     }
-    const json::Value settings = TRY(cluster.get("config"))["settings"];
+    const json::Value config = TRY(cluster.get("config"));
+    for (const json::Value& name : config.array("kafka_settings"))
+        cluster.leave_out("Kafka's setting " + name.text.str());
+    const json::Value& settings = config["settings"];
     for (size_t i = 0; i < settings.items.size(); i += 2)
         cluster.leave_out("the setting " + settings.items[i].text.str());
     if (TRY(cluster.get("user", {{"limit", "1"}})).boolean("etcd_needs_login"))
         cluster.leave_out("etcdctl auth enable");
+    TRY(find_metadata_of_vhosts(cluster));
     TRY(find_jobs(cluster));
     return find_services(cluster);
 }
