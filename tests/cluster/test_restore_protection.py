@@ -236,6 +236,23 @@ def test_a_queue_comes_back_with_its_bindings_and_only_under_its_policy(start_cl
     assert (info["ready"], info["max_length"]) == (2, 9)
 
 
+@pytest.mark.parametrize("exchange", ["work", ""])
+def test_a_queue_comes_back_only_after_the_target_of_its_dead_letters(
+    start_cluster, tmp_path, exchange
+):
+    old, new = alone(start_cluster), alone(start_cluster)
+    route = {"x-dead-letter-exchange": exchange, "x-dead-letter-routing-key": "jobs"}
+    surely(old, "QUEUE.CREATE", "jobs")
+    old.call("EXCHANGE.CREATE", "work", "fanout")
+    old.call("EXCHANGE.BIND", "work", "jobs", "")
+    assert old.call("QUEUE.CREATE", "retry", "ARGUMENTS", json.dumps(route)) == 1
+    told(old, "backup", tmp_path / "store")
+    restore = "restore", tmp_path / "store", "--queue"
+    assert "dead letters" in told(new, *restore, "retry", code=REFUSED)["error"]
+    for queue in "jobs", "retry":
+        told(new, *restore, queue)
+
+
 @pytest.mark.parametrize("what", ["--topic shop.log --without-users", "--app shop --id latest --yes"])
 @pytest.mark.parametrize("changed", ["old", "new"])
 def test_a_topic_keeps_the_retention_that_it_had_from_its_cluster(

@@ -81,6 +81,7 @@ public:
         const bool comes_back = !exists && !job_.is_loaded && job_.as == job_.name;
         const bool is_copy = !job_.is_loaded && job_.as != job_.name;
         if (comes_back && saved.governed) TRY(check_policies(saved));
+        if (comes_back) TRY(check_dead_letters(owner, saved, id->value));
         if (job_.is_dry_run) return std::move(outcome_);
         if (!exists) TRY(create(is_copy ? without_expiry(saved) : saved));
         if (!exists && is_copy) TRY(check_copy_keeps_messages());
@@ -138,6 +139,36 @@ private:
                                     outcome_));
         }
         return {};
+    }
+
+    // A dead letter without a route is dropped, so a route that the backup has must exist here too.
+    Result<> check_dead_letters(const Records& owner, const queue::Definition& saved, uint64_t id) {
+        using enum queue::DeadLetters;
+        const queue::Settings& to = saved.governed ? saved.governed->settings : saved.settings;
+        const bool is_direct = to.dead_exchange.empty();
+        if (to.dead_letters != ToKey && (to.dead_letters != ToExchange || is_direct)) return {};
+        const Bytes name =
+            queue::Name::of(saved.name).beside((is_direct ? to.dead_key : to.dead_exchange).view());
+        const auto target = TRY(owner.get_as<queue::Number>(
+            key_of(is_direct ? Kind::QueueName : Kind::ExchangeName, name)));
+        if (!target || target->value == id) return {};
+        bool had_route = is_direct;
+        const auto note = [&](std::string_view, const queue::Binding& one) {
+            had_route |= one.destination != id;
+            return Result<>();
+        };
+        if (!is_direct)
+            TRY(owner.for_each<queue::Binding>(key_of(Kind::Binding, target->value), note));
+        if (!had_route) return {};
+        const resp::Value now = is_direct ? TRY(job_.link.ask(api::QueueInfo{name}))
+                                          : TRY(job_.link.ask(api::ExchangeBindings{name}));
+        if (now.is_error() && !errors::is(now, errors::NotFound)) return refusal(now);
+        if (!now.items.empty()) return {};
+        return job_.do_without(
+            "the route for its dead letters, which would be dropped. First restore " +
+                std::string(is_direct ? "the queue " : "a queue that is bound to the exchange ") +
+                shown(name.view()),
+            outcome_);
     }
 
     Result<> create(const queue::Definition& saved) {

@@ -151,6 +151,9 @@ Result<FetchOutcome> fetch_virtual_host(const Job& job) {
         return {};
     };
     TRY(owner.for_each<queue::Binding>(key_of(queue::Kind::Binding), bind));
+    // This comes after the queues, which would otherwise take the default type.
+    if (const auto metadata = TRY(owner.get(key_of(queue::Kind::HostMeta, job.name))))
+        TRY(job.link.demand(api::VhostSetMeta{job.as, table_as_json(*metadata)}));
     FetchOutcome outcome;
     for (const auto& [id, saved] : queues)
         outcome.count += TRY(fetch(saved, false)).count;

@@ -329,3 +329,13 @@ def test_a_restore_admits_nobody_who_was_refused_then_or_is_refused_now(node, tm
     assert rules == [rule("Allow", "same"), rule("Deny", "old"), rule("Deny", "new")]
     for acl in s3.get_bucket_acl(**bucket), s3.get_object_acl(**bucket, Key="page"):
         assert "AllUsers" not in str(acl["Grants"])
+
+
+def test_its_virtual_host_gets_back_its_default_queue_type(node, tmp_path):
+    App(node, "typed")
+    with logged_in(node, "root") as root:
+        root.call("VHOST.SETMETA", "typed", '{"default_queue_type": "quorum"}')
+        order(node, "backup", tmp_path)
+        root.call("VHOST.SETMETA", "typed", "{}")
+        restore(node, tmp_path, "typed")
+        assert b"quorum" in root.call("VHOST.GETMETA", "typed")
