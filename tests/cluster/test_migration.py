@@ -58,3 +58,23 @@ def test_a_node_that_was_stopped_while_it_waited_learns_of_the_migration():
         cluster.wait_ready()
         cluster.revive(second)
         assert differences(second, content(FOLDER / "a61f4af.tar.xz", "three")) == []
+
+
+@pytest.mark.soak("upgrade-back")
+def test_a_node_that_has_gone_back_is_awaited_again(earlier_program):
+    """no node migrates old data while one that had waited runs the earlier program again"""
+    cluster = Released(FOLDER / "a61f4af.tar.xz", "three")
+    first, second, third = cluster.nodes
+    cluster.nodes = []
+    with cluster:
+        cluster.nodes = [first, second, third]
+        cluster.found()
+        first.start()
+        second.start()
+        await_log(first, "version: node 3 at")
+        assert second.terminate(PATIENCE) == 0
+        second.program = earlier_program
+        second.start()
+        await_log(first, "node 2 at %s:%d runs an earlier version" % second.peer)
+        third.start()
+        await_log(first, "%s:%d runs an earlier version. Nothing has been changed" % second.peer)

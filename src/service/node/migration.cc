@@ -35,7 +35,8 @@ public:
               Log log)
         : shard_(shard), identity_(identity), trust_(trust_in(identity)), log_(log) {
         for (const catalogue::Member& member : known.nodes)
-            if (member.node != identity.node) absent_[member.node] = address_of(member.peer);
+            if (member.node != identity.node) others_[member.node] = address_of(member.peer);
+        absent_ = others_;
     }
 
     port::Task<> wait(std::vector<port::Address> joins) {
@@ -59,7 +60,12 @@ public:
                         rpc::reply_frame(header, fail(Errc::Unavailable, refusal())));
     }
     Result<void> admit(const rpc::Peer& peer) override {
-        if (peer.level < std::to_underlying(kv::kNewestLevel)) earlier_.insert(peer.node);
+        // A node that has waited may have gone back since.
+        if (const auto other = others_.find(peer.node);
+            other != others_.end() && peer.level < std::to_underlying(kv::kNewestLevel)) {
+            earlier_.insert(peer.node);
+            absent_.insert(*other);
+        }
         return fail(Errc::Conflict, refusal());
     }
     void on_peer_up(const rpc::Peer&, bool) override {}
@@ -102,7 +108,7 @@ private:
     const Identity& identity_;
     const trust::Trust trust_;
     Log log_;
-    std::map<NodeId, port::Address> absent_;
+    std::map<NodeId, port::Address> others_, absent_;
     std::set<NodeId> earlier_;
 };
 
