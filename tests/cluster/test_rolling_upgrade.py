@@ -5,7 +5,7 @@ import random
 
 import pytest
 from _backup import content_of, done, http, refused, resp, same, write
-from _cli import REFUSED
+from _cli import CHECK_FAILED, REFUSED, finished
 from _cluster import ASTERIAS, PATIENT, Cluster, fetch_json, last_lines
 from _damage import flip
 from _door_load import PORTS, DoorLoad
@@ -172,6 +172,7 @@ def test_nodes_change_their_program_one_at_a_time(start_cluster, earlier_program
     has_new_level = cluster.levels(first)["newest"] > level
     if has_new_level:
         refused(REFUSED, "runs an earlier version", "upgrade", "finalize", *http(cluster))
+        assert finished(others[0], "upgrade", "finalize").returncode == CHECK_FAILED
     cluster.under_load(join)
     back_up_and_restore(cluster)
     roll(ASTERIAS, others)

@@ -36,8 +36,18 @@ AdminReply answer_upgrade(const AdminTarget& target, const Arguments& arguments)
         co_await node::upgrade(target.access, arguments.op() == "finalize", target.cluster.log()));
 }
 
+bool is_of_earlier_version(const admin::FormatVersions& versions) {
+    return versions.newest < std::to_underlying(kv::kNewestLevel);
+}
+
 void print_versions(const json::Value& reply, const Arguments&) {
     const auto versions = admin::from_json<admin::FormatVersions>(reply);
+    if (versions.finalized && is_of_earlier_version(versions)) {
+        std::puts(
+            "This node runs an earlier version than this command, and uses all formats of that "
+            "version.\nStart this version on all nodes, then run: asterias upgrade finalize");
+        return;
+    }
     if (versions.finalized) {
         std::puts("All formats of this version are in use. An earlier version cannot be started.");
         return;
@@ -60,9 +70,11 @@ void print_versions(const json::Value& reply, const Arguments&) {
 int run_finalize(Invocation& call) {
     if (call.arguments.flag("dry_run")) return run_check(call, {"force"});
     const auto body = TRY_OR_EXIT(call.ask());
+    const json::Value reply = json::parse_or_null(body);
     call.caller.json ? void(std::fputs(body.c_str(), stdout))
-                     : print_versions(json::parse_or_null(body), call.arguments);
-    return kDone;
+                     : print_versions(reply, call.arguments);
+    return is_of_earlier_version(admin::from_json<admin::FormatVersions>(reply)) ? kCheckFailed
+                                                                                 : kDone;
 }
 
 }  // namespace

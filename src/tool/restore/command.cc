@@ -362,7 +362,9 @@ Result<> restore_schedule(RestoreJob& job) {
             "backup schedule STORE, because " +
             why);
     } else {
-        job.lack("the schedule of the backups was not restored: " + refusal);
+        job.lack("the schedule of the backups was not restored, so run asterias backup schedule " +
+                 saved.store +
+                 ". The cluster, which may run an earlier version, has answered: " + refusal);
     }
     return {};
 }
