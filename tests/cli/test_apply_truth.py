@@ -90,6 +90,31 @@ def test_an_export_fails_with_the_names_of_what_it_lacks(node, apply):
     assert_contains(asterias(node, "apply", "--export", code=CHECK_FAILED), *lines.values())
 
 
+def test_a_user_of_redis_gets_other_data_only_by_name(node, apply):
+    apply("user.cache = { password = 'hush-cache', rules = '~* +@all data=redis' }")
+    narrower = "user.cache.rules = '~* +@read'"
+    apply(narrower)
+    assert "data=redis" in asterias(node, "user", "list") and apply(narrower) == MATCHES
+    apply("user.cache.rules = '~* +@read data=all'")
+    assert "data=redis" not in asterias(node, "user", "list")
+
+
+def test_an_export_has_the_own_overflow_and_names_an_auto_delete_exchange(node, apply):
+    policy = "policy.p = { pattern = 'q', definition = { max-length = 5, overflow = 'drop-head' } }"
+    apply(f"queue.q.overflow = 'reject-publish'\n{policy}")
+    assert exported(node)["queue"]["q"]["overflow"] == "reject-publish"
+    node.call("EXCHANGE.CREATE", "brief", "fanout", "AUTODELETE")
+    node.call("EXCHANGE.BIND", "brief", "q", "")
+    assert "exchange brief" in asterias(node, "apply", "--export", code=CHECK_FAILED)
+
+
+def test_a_named_retention_becomes_the_own_setting_of_its_topic(node, apply):
+    asterias(node, "topic", "create", "log")
+    named = "topic.log.'retention.ms' = '7d'"
+    assert apply(named) != MATCHES and apply(named) == MATCHES
+    assert told(node, "topic", "describe", "log")["own_settings"] == "retention.ms"
+
+
 def test_an_export_names_the_defaults_of_topics_and_queues(start_cluster):
     (node,) = start_cluster(nodes=1, kafka=True).nodes
     with Wire(node) as wire:

@@ -173,11 +173,16 @@ Result<> store_key(const Cluster& cluster, const Change& change) {
     return {};
 }
 
+bool has_rule(const Object& user, std::string_view rule) {
+    return std::ranges::count(users::split_rules(user["rules"]), rule) > 0;
+}
+
 void check_rights(Object& user, Mistakes& mistakes) {
     if (users::split_rules(user["roles"]) != items_in(user["roles"]))
         return mistakes.push_back({"roles", "a role has no space"});
     passes(with_text(users::User(), with_prefix(" role=", user["roles"])), "roles", mistakes);
     if (!user.has("rules")) return;
+    if (has_rule(user, users::kAllData)) user.facts["all data"];
     const auto made = with_text(users::User(), user["rules"]);
     if (!passes(made, "rules", mistakes)) return;
     if (*made != users::User{.selectors = made->selectors,
@@ -207,6 +212,19 @@ void check_user(const Kind&, const std::string& name, Object& user, Mistakes& mi
     user.values["subjects"] = list_of(std::move(subjects));
 }
 
+// A user stays limited to the data of Redis, unless the file says data=all.
+void keep_kind_of_data(Object& present, const Object& wanted) {
+    if (!wanted.has("rules") || wanted.facts.contains("all data") ||
+        !has_rule(present, users::kOnlyRedisData))
+        return;
+    present.facts["only redis"];
+    Object limited{
+        .values = {{"rules", std::string(users::kOnlyRedisData) + " " + wanted["rules"]}}};
+    Mistakes ignored;
+    check_rights(limited, ignored);
+    if (limited["rules"] == present["rules"]) present.values["rules"] = wanted["rules"];
+}
+
 Result<Objects> read_users(const Kind& kind, Cluster& cluster) {
     Objects all;
     for (const json::Value& row : TRY(all_rows(cluster, "user", "users"))) {
@@ -226,6 +244,7 @@ Result<Objects> read_users(const Kind& kind, Cluster& cluster) {
             all[name].facts["key " + token.string("id")];
         if (source == "cluster" || row.number("passwords") > 0) all[name].facts["lasts"];
         const Object wanted = cluster.wanted(kind.name, name);
+        keep_kind_of_data(all[name], wanted);
         for (const auto& [named, other] : {std::pair{"roles", "rules"}, {"rules", "roles"}})
             if (source == "cluster" && wanted.has(named) && !wanted.has(other) &&
                 !all[name][other].empty())
@@ -338,10 +357,12 @@ Result<> store_user(Cluster& cluster, const Change& change) {
     // No operator has chosen the rights of a user that is not stored yet, such as default.
     const bool is_first = change.present && change.present->facts.at("source") != "cluster" &&
                           (changed.has("roles") || changed.has("rules"));
+    const bool keeps_to_redis = change.present && change.present->facts.contains("only redis");
     if (is_first || changed.has("rules"))
         rules +=
             " clearselectors resetkeys resetchannels resetnames resetmqtt resetetcd nocommands "
-            "resettags resetvhosts data=all " +
+            "resettags resetvhosts " +
+            std::string(keeps_to_redis ? users::kOnlyRedisData : users::kAllData) + " " +
             wanted["rules"];
     // The rule nocommands needs the roles beside it, even those that stay.
     if (changed.has("roles") || changed.has("rules"))

@@ -432,6 +432,13 @@ Result<Objects> read_topics(const Kind& kind, Cluster& cluster) {
             object.values.emplace(setting.name,
                                   value.is_null() ? setting.default_value : value.text.view());
         }
+        // A retention that the file names must hold when the cluster's default changes.
+        const resp::Value& own = part_of(details, "own_settings");
+        const Object wanted = cluster.wanted(kind.name, row.name);
+        for (const std::string key : {"cleanup.policy", "retention.bytes", "retention.ms"})
+            if (!own.is_null() && wanted.has(key) && wanted[key] == object[key] &&
+                std::ranges::count(topic::items_of(own.text.view()), key) == 0)
+                object.values[key] += " by default";
     }
     return all;
 }

@@ -118,8 +118,10 @@ Object queue_of(const Kind& kind, const resp::Value& details) {
     const json::Value policy = json::parse_or_null(text_in(details, "effective_policy"));
     // A limit below that of the policy is the queue's own.
     for (const auto& [key, field] : kCovered) {
-        const uint64_t limit = to_number(object[field]).value_or(0);
-        if (policy.has(key) && (limit == 0 || limit >= policy.number(key)))
+        const std::string value = object[field];
+        const std::optional<uint64_t> limit = to_number(value);
+        if (policy.has(key) && (limit ? *limit == 0 || *limit >= policy.number(key)
+                                      : value.empty() || value == policy.string(key)))
             object.hidden.emplace_back(field);
     }
     const auto row = kv::from_reply<api::QueueDetails>(details);
@@ -246,6 +248,8 @@ Result<Objects> read_exchanges(const Kind& kind, Cluster& cluster) {
                          {"arguments", json_in(row, "arguments")}};
         object.is_exported = text_in(row, "durable") == "1" && text_in(row, "auto_delete") == "0";
         if (cluster.needs(kind, name)) TRY(read_bindings(cluster, name, object));
+        if (!object.is_exported && !bindings_of(object).empty())
+            cluster.leave_out("the transient or auto-delete exchange " + shown(name));
     }
     return all;
 }

@@ -271,6 +271,7 @@ void TopicSurvey::describe() {
     for (const auto& [partition, at] : positions_)
         all.push_back(at);
     api::TopicDetails details{figures_of(*topic_, all)};
+    details.own_settings = join_text(topic_->settings, ",", &topic::Setting::name);
     const topic::Settings in_effect = topic_->settings_in_effect();
     for (const topic::SettingRow& row : topic::setting_rows()) {
         if (row.rank != topic::SettingRow::Rank::Main && !topic::given_value(in_effect, row.name))

@@ -91,7 +91,9 @@ struct TopicLog {
 struct TopicDetails : TopicRow {
     kv::Alternating<kv::Reply::Kind::Map> settings{};
     std::vector<TopicLog> logs{};
-    MORE_REPLY_FIELDS(TopicRow, settings, logs)
+    // The settings that follow no default, separated by commas. A node of 0.5.0 omits them.
+    std::optional<std::string> own_settings{};
+    MORE_REPLY_FIELDS(TopicRow, settings, logs, own_settings)
 };
 
 struct TopicOffset {
