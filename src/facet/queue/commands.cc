@@ -172,6 +172,7 @@ Reply message_reply(const Store& store, const Message& message, std::string_view
 // The commands that only read.
 Checked<Reply> peek(Store& store, const Request& request) {
     const Queue queue = TRY(any_queue(store, request.step.name));
+    if (!queue.definition.holds_delays()) TRY(find_queue(store, request.step.name, {}));
     Reply all = Reply::list();
     size_t bytes = 0;
     for (Message& message : waiting_messages(store, queue, request.count.value_or(kPeeked))) {

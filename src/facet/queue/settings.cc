@@ -131,7 +131,8 @@ Checked<Settings> settings_of(const Bytes& arguments) {
 }
 
 Settings combined(Settings created, const Settings& declared) {
-    if (!created.has_chosen_overflow && (declared.has_chosen_overflow || !created.has_limit())) {
+    if (!created.has_chosen_overflow &&
+        (declared.has_chosen_overflow || (!created.has_limit() && declared.has_limit()))) {
         created.overflow = declared.overflow;
         created.has_chosen_overflow = declared.has_chosen_overflow;
     }

@@ -115,6 +115,19 @@ Checked<> compare_queue(const Definition& asked, const Definition& stored) {
     return {};
 }
 
+// Whether a first declaration would take something from a queue that exists. Many clients ask for
+// auto-delete, or for a transient queue, by default.
+bool would_weaken(const Definition& asked, const Queue& queue) {
+    const State& state = queue.state;
+    const bool is_created = queue.definition.origin == Origin::Created;
+    const bool has_messages = queue.is_remote() || state.ready + state.delayed + state.unacked > 0;
+    if (asked.flags & flag::kAutoDelete || asked.settings.unused_ms != kNone)
+        return is_created || has_messages;
+    if (state.ready > asked.settings.max_length || state.bytes > asked.settings.max_bytes)
+        return asked.settings.overflow == Overflow::DropHead;
+    return is_created && !(asked.flags & flag::kDurable) && asked.arguments.empty();
+}
+
 uint64_t store_exchange(Store& store, Exchange exchange) {
     const uint64_t id = store.next_number();
     ++store.head.definitions;
@@ -280,12 +293,8 @@ Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connec
     if (!stored) TRY(check_line_breaks(name, "queue"));
     if (!stored) return create_queue(store, std::move(asked));
     const Origin origin = stored->definition.origin;
-    // Many clients ask for auto-delete by default. That must not end a queue that is meant to stay.
-    const State& state = stored->state;
-    const bool would_end = (asked.flags & flag::kAutoDelete || asked.settings.unused_ms != kNone) &&
-                           (origin == Origin::Created ||
-                            state.ready + state.delayed + state.unacked > 0 || stored->is_remote());
-    if (is_declared || would_end || !asked.owner.empty() || state.consumers > 0) {
+    if (is_declared || !asked.owner.empty() || stored->state.consumers > 0 ||
+        would_weaken(asked, *stored)) {
         TRY(compare_queue(asked, stored->definition));
         return *stored;
     }

@@ -26,6 +26,7 @@ from _amqp import (
     serving_queues,
 )
 from _locks import code_of, fields, surely
+from _resp import Error
 from _tap import PATIENCE, poll
 from _users import close, logged_in
 from pika import spec
@@ -135,6 +136,25 @@ def test_no_declaration_gives_an_end_to_a_queue_that_is_meant_to_stay(node, aske
         for queue in created, filled:
             assert refusal(connection, lambda c, q=queue: c.queue_declare(q, **asked))[0] == 406
         connection.channel().queue_declare(emptied, **asked)
+
+
+def test_a_first_declaration_neither_drops_messages_nor_makes_a_queue_transient(node):
+    surely(node, "QUEUE.CREATE", queue := new_name())
+    for job in range(3):
+        surely(node, "QUEUE.PUT", queue, job)
+    with connect(node.amqp) as connection:
+        shorter = {"durable": True, "arguments": {"x-max-length": 2}}
+        assert refusal(connection, lambda c: c.queue_declare(queue, **shorter))[0] == 406
+        for is_durable in False, True:
+            connection.channel().queue_declare(queue, durable=is_durable)
+    shown = fields(surely(node, "QUEUE.INFO", queue))
+    assert (shown["durable"], shown["overflow"]) == (1, b"reject-publish")
+
+
+def test_nobody_peeks_into_an_exclusive_queue(node, channel):
+    channel.queue_declare(queue := new_name(), exclusive=True)
+    with pytest.raises(Error, match="^LOCKED"):
+        node.call("QUEUE.PEEK", queue)
 
 
 @pytest.mark.parametrize("arguments", [{}, {"x-overflow": "reject-publish"}], ids=str)
