@@ -68,7 +68,11 @@ json::Object user_row(const edge::Account& account) {
     json::Object row;
     row.add("name", account.name).add("password_hash", hash);
     row.add("hashing_algorithm", "rabbit_password_hashing_" + algorithm);
-    row.add("tags", json::Array::of(tags)).add("limits", json::Object());
+    // RabbitMQ has no disabled users, but one that may have no connections is as good.
+    json::Object limits;
+    if (!account.user.enabled || account.user.connections_max != 0)
+        limits.add("max-connections", account.user.enabled ? account.user.connections_max : 0);
+    row.add("tags", json::Array::of(tags)).add("limits", limits);
     return row;
 }
 
@@ -224,6 +228,16 @@ Job<Response> get_permission(Visit& visit) {
     co_return edge_http::json_response(json::Array::of(rows).text());
 }
 
+// Permissions only add to what roles and rules allow.
+static bool has_all_queues_anyway(const users::Rights& rights, const std::string& host) {
+    const Bytes names = queue::Name{host, ""}.full();
+    return std::ranges::any_of(rights.grants(), [&](const users::Grant& grant) {
+        return grant.peer() == users::Peer::None &&
+               grant.runs(std::to_underlying(resp::CommandId::QueueTake)) &&
+               grant.covers(users::Space::Queue, users::kReadWrite, names.view());
+    });
+}
+
 Job<Response> put_permission(Visit& visit) {
     const json::Value body = CO_TRY(visit.body());
     const std::string &host = visit.names[0], &name = visit.names[1];
@@ -239,6 +253,14 @@ Job<Response> put_permission(Visit& visit) {
             ? std::ranges::count(user.topic_permissions, host, &users::TopicPermission::host) == 0
             : std::ranges::count(user.permissions, host, &users::Permission::host) == 0;
     const std::string write = body.string("write"), read = body.string("read");
+    const auto is_all = [](std::string_view pattern) {
+        return pattern == ".*" || pattern == "^.*$";
+    };
+    if (!(is_all(write) && is_all(read) && (of_topics || is_all(body.string("configure")))) &&
+        has_all_queues_anyway((*account)->rights, host))
+        co_return bad_request(
+            "these permissions would limit nothing, because the roles or rules of " + name +
+            " cover all queues of the vhost; remove them with asterias user set");
     const std::string rule =
         of_topics
             ? users::describe(users::TopicPermission{host, body.string("exchange"), write, read})

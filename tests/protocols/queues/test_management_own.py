@@ -146,3 +146,21 @@ def test_the_rules_of_a_user_stand_for_tags(cluster):
     assert root.status("POST", "definitions", root.get("definitions")) == 204
     assert shop.names("queues") == ["orders"]  # its password is not in the export, and stays
     assert Api(node.management, "root", "wrong").status("GET", "whoami") == 401
+
+
+def test_permissions_that_a_role_overrides_are_refused(start_cluster):
+    cluster = start_cluster(nodes=1, amqp=True, management=True)
+    close(cluster)
+    add_user(node := cluster.nodes[0], "ann", "--role", "writer")
+    api = Api(node.management, "root", password_of("root"))
+    everything = dict.fromkeys(("configure", "write", "read"), ".*")
+    assert api.status("PUT", "permissions/%2F/ann", everything | {"read": "^own"}) == 400
+    assert api.status("PUT", "permissions/%2F/ann", everything) == 201
+
+
+def test_the_definitions_give_a_disabled_user_no_connection(start_cluster):
+    cluster = start_cluster(nodes=1, amqp=True, management=True)
+    close(cluster)
+    add_user(node := cluster.nodes[0], "ann", "--rules", "tag=management off")
+    users = Api(node.management, "root", password_of("root")).get("definitions")["users"]
+    assert {one["name"]: one["limits"] for one in users}["ann"] == {"max-connections": 0}
