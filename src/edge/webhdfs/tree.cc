@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "facet/file/events/calls.h"
+
 namespace asterias::edge_webhdfs {
 namespace {
 
@@ -67,7 +69,7 @@ std::unexpected<Problem> no_such(const HdfsPath& place) {
 bool has_rules(const edge::BucketSettings& settings) {
     using enum file::Document::Kind;
     return std::ranges::any_of(
-        std::array{Policy, PublicAccess, Ownership, Cors, Encryption, Lifecycle},
+        std::array{Policy, PublicAccess, Ownership, Cors, Encryption, Tags, Lifecycle},
         [&settings](auto kind) { return !settings.text_of(kind).empty(); });
 }
 
@@ -374,7 +376,17 @@ port::Task<Answered<>> Tree::remove_folder(const HdfsPath& place, bool is_recurs
     }
     if (place.key.empty()) {
         // Spark overwrites a folder by deleting it, and would get a bucket without its rules.
-        if (is_recursive && has_rules(settings_[place.bucket])) co_return Answered<>();
+        if (is_recursive) {
+            const file::FindBucket search{place.bucket};
+            const file::ReadEventRules read{place.bucket};
+            const auto found = co_await files().ask(search);
+            if (!found) co_return problem_of(found.error(), place);
+            const auto events = co_await files().ask(read);
+            if (!events) co_return problem_of(events.error(), place);
+            if (has_rules(settings_[place.bucket]) || !found->arrivals.empty() ||
+                !events->rules.empty() || found->versioning.state != file::Versioning::State::Off)
+                co_return Answered<>();
+        }
         const file::RemoveBucket bucket{place.bucket};
         const auto removed = co_await files().ask(bucket);
         if (!removed) co_return problem_of(removed.error(), place);

@@ -201,6 +201,13 @@ def test_the_root_stays_and_gets_missing_buckets(folder):
     assert {f"{folder.bucket}/", f"{new}1/", f"{new}2/"} <= set(hdfs.names("/"))
 
 
+def test_a_recursive_deletion_keeps_a_bucket_with_versioning(folder):
+    bucket = {"Bucket": folder.bucket}
+    folder.s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
+    assert folder.hdfs("DELETE", f"/{folder.bucket}", recursive="true") is True
+    assert folder.s3.get_bucket_versioning(**bucket)["Status"] == "Enabled"
+
+
 def test_a_creation_is_checked_again_when_its_last_byte_has_arrived(folder):
     def create(path, meanwhile, **parameters):
         query = urllib.parse.urlencode({"op": "CREATE", "data": "true", **parameters})
