@@ -280,7 +280,7 @@ FileOutcome<Count> rename_objects(Store& store, const Rename& call) {
         const auto old = call.replaces ? store.get_as<Name>(key_of(target)) : std::nullopt;
         Name moved = take_object(store, from, source.key, source.name);
         moved.lock = lock;
-        if (&from != &to) drop_acl(store, moved);
+        drop_acl(store, moved);
         // Versions and lifecycle rules count from the time at which it became the key's object.
         if (to.is_versioned() || to.visit_ms != 0) moved.entry.modified_ms = store.stamp_ms();
         add_object(store, to, target.key, old, moved, EventKind::Copy);

@@ -276,15 +276,13 @@ TEST_F(Versioned, EveryNewVersionGetsTheDefaultRetention) {
         EXPECT_EQ(ask(Stat{{"b", key}})->attributes.lock.retention, wanted) << key;
 }
 
-TEST_F(Versioned, AnObjectLosesItsAclForGoodInAnotherBucket) {
+TEST_F(Versioned, ARenamedObjectLosesItsAclForGood) {
     const Attributes shared{.tags = {{"a", "1"}}, .acl = "b/ann r*"};
-    ask(MakeBucket{"c"}).value();
     put("k", "one", shared);
     ask(Rename{{"b", "k"}, {"b", "l"}}).value();
-    EXPECT_EQ(ask(Stat{{"b", "l"}})->attributes, shared);
-    ask(Rename{{"b", "l"}, {"c", "l"}}).value();
-    ask(Rename{{"c", "l"}, {"b", "l"}}).value();
     EXPECT_EQ(ask(Stat{{"b", "l"}})->attributes, Attributes{shared.tags});
+    ask(Rename{{"b", "l"}, {"b", "k"}}).value();
+    EXPECT_EQ(ask(Stat{{"b", "k"}})->attributes, Attributes{shared.tags});
 }
 
 TEST_F(Versioned, OnlyAMarkerThatHidesNothingTakesSpace) {
