@@ -96,9 +96,10 @@ int import_any(TransferOptions options, const SourceOptions& source, KafkaOption
                RabbitOptions rabbit) {
     rabbit.compares = source.compares;
     const std::string& file = options.file;
-    // The import asks an etcd itself, copies ZooKeeper's ACLs, and takes no secrets from Consul.
-    options.is_protected = !source.compares && logs_in(file, source.access) &&
-                           (is_redis_url(file) || is_kafka_url(file) || is_amqp_url(file));
+    // The import asks an etcd itself, and copies ZooKeeper's ACLs.
+    options.is_protected =
+        !source.compares && logs_in(file, source.access) &&
+        (is_redis_url(file) || is_kafka_url(file) || is_amqp_url(file) || is_consul_url(file));
     const Caller caller{"import", "--node", options.json};
     if (file.starts_with("s3://"))
         return caller.fail(kUsage,

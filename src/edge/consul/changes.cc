@@ -4,6 +4,7 @@
 #include "base/ascii.h"
 #include "core/store/lease.h"
 #include "edge/consul/limits.def"
+#include "edge/consul/views.h"
 #include "edge/consul/visit.h"
 #include "edge/names/feature.h"
 #include "facet/names/edits.h"
@@ -274,7 +275,15 @@ Checked<Edit> plan_service(const Directory& directory, const Instance& given,
 Plan removal_of(std::string node, std::string id) {
     return
         [node = std::move(node), id = std::move(id)](const Directory& directory) -> Checked<Edit> {
-            return Edit{TRY(find_at(directory, node, id))};
+            if (InstancePtr one = TRY(find_at(directory, node, id))) return Edit{std::move(one)};
+            // The catalogue also shows the instances of `asterias service register`.
+            InstancePtr native = directory.instance(id);
+            if (native && !native->profile && is_listed(*native) &&
+                lower_case(names::node_name_of(native->address_text())) == lower_case(node))
+                return refuse(409, "the instance " + id +
+                                       " was not registered through this API; remove it with "
+                                       "asterias service deregister");
+            return Edit();
         };
 }
 

@@ -1,6 +1,7 @@
 """The Consul port, and Consul's forms of DNS. `./dev soak consul` compares both with Consul."""
 import concurrent.futures
 import json
+import os
 import select
 import urllib.parse
 
@@ -435,3 +436,18 @@ def test_a_filter_on_checks_finds_a_service_without_a_check_of_its_own(consul):
     consul.register("unchecked", ID="u1", Port=80)
     assert consul.ids("unchecked?filter=Checks.Status==passing") == ["u1"]
     assert consul.ids("unchecked?filter=Checks.Status!=passing") == []
+
+
+def test_the_deregistration_of_a_native_instance_does_not_claim_success(node, consul):
+    register(node, "native", "n1", "10.3.0.1", 80)
+    instances(node)
+    (entry,) = consul.get("catalog/service/native")
+    removal = {"Node": entry["Node"], "ServiceID": entry["ServiceID"]}
+    assert answer_of(consul.send("PUT", "catalog/deregister", removal)).status == 409
+
+
+def test_services_that_need_a_token_move_only_into_a_cluster_with_logins(consul, start_cluster):
+    (node,) = start_cluster(nodes=1).nodes
+    words = "import", "consul://{}:{}".format(*consul.address), "--node", "%s:%d" % node.resp
+    done = run(*words, env=os.environ | {"ASTERIAS_SOURCE_PASSWORD": "token"})
+    assert "admits clients without one" in done.stderr
