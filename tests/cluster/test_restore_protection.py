@@ -26,6 +26,7 @@ DENY = {
     "Resource": ["arn:aws:s3:::pay", "arn:aws:s3:::pay/*"],
 }
 POLICY = json.dumps({"Version": "2012-10-17", "Statement": [DENY]})
+LAG = "log.cleaner.min.compaction.lag.ms", "60000"
 
 
 def alone(start_cluster, *options, **doors):
@@ -78,6 +79,21 @@ def test_the_copy_of_a_denied_folder_needs_a_denied_name(start_cluster, tmp_path
         order(node, *restore, "pay/hr/", "--as", "pay/hr/old/")
         assert root.call("FILE.GET", "pay/hr/old/june") == b"text"
         assert refusal(ann, "FILE.GET", "pay/hr/old/june").startswith("NOPERM")
+
+
+def test_a_denial_for_another_user_protects_no_restored_file(start_cluster, tmp_path):
+    node, store = alone(start_cluster), tmp_path / "store"
+    surely(node, "FILE.CREATE", "pay")
+    surely(node, "FILE.PUT", "pay/june", "salaries")
+    node.call("FILE.POLICY", "pay", "SET", POLICY)
+    told(node, "backup", store)
+    node.call("FILE.DELETE", "pay/june")
+    asterias(node, "file", "bucket", "drop", "pay")
+    node.call("FILE.CREATE", "pay")
+    node.call("FILE.POLICY", "pay", "SET", POLICY.replace("ann", "eve"))
+    assert "denies" in told(node, "restore", store, "--bucket", "pay", code=REFUSED)["error"]
+    node.call("FILE.POLICY", "pay", "SET", POLICY.replace('"ann"', '["ann", "eve"]'))
+    assert told(node, "restore", store, "--bucket", "pay")["count"] == 1
 
 
 def test_an_interrupted_restore_leaves_its_bucket_closed_and_goes_on(start_cluster, tmp_path):
@@ -249,6 +265,8 @@ def test_a_queue_comes_back_only_after_the_target_of_its_dead_letters(
     told(old, "backup", tmp_path / "store")
     restore = "restore", tmp_path / "store", "--queue"
     assert "dead letters" in told(new, *restore, "retry", code=REFUSED)["error"]
+    new.call("QUEUE.CREATE", "retry", "ARGUMENTS", json.dumps(route))
+    told(new, *restore, "retry", code=REFUSED)
     for queue in "jobs", "retry":
         told(new, *restore, queue)
 
@@ -260,7 +278,7 @@ def test_a_topic_keeps_the_retention_that_it_had_from_its_cluster(
 ):
     nodes = {name: alone(start_cluster, kafka=True) for name in ("old", "new")}
     with Wire(nodes[changed]) as wire:
-        default = AlterConfigsRequest[0]([(4, "", [("log.retention.ms", "3600000")])], False)
+        default = AlterConfigsRequest[0]([(4, "", [("log.retention.ms", "3600000"), LAG])], False)
         assert wire.ask(default).resources[0][0] == 0
     for node in nodes.values():
         add_user(node, "root", "--role", "admin")
@@ -273,6 +291,7 @@ def test_a_topic_keeps_the_retention_that_it_had_from_its_cluster(
         order(nodes["new"], "restore", tmp_path / "store", *what.split())
         then, now = (fields(root.call("TOPIC.INFO", "shop.log"))["settings"] for root in (old, new))
     assert fields(now)["retention.ms"] == fields(then)["retention.ms"]
+    assert len({fields(one).get("min.compaction.lag.ms", b"0") for one in (then, now)}) == 1
 
 
 def test_a_record_above_a_lowered_limit_is_found_before_the_first_write(start_cluster, tmp_path):

@@ -59,6 +59,15 @@ std::string text_to_set(const file::Document& saved, std::string_view present, b
     return policy::Acl::parse(saved.text).within(policy::Acl::parse(present)).text();
 }
 
+file::DefaultRetention stronger_of(file::DefaultRetention one, file::DefaultRetention other) {
+    constexpr uint32_t kDaysOfYear = 365;
+    const auto days = [](const auto& rule) { return rule.days + kDaysOfYear * rule.years; };
+    const file::RetentionMode mode = std::max(one.mode, other.mode);
+    if (days(other) > days(one)) one = other;
+    one.mode = mode;
+    return one;
+}
+
 // Neither object lock nor versioning is turned off.
 std::vector<kv::Command> calls_for(const SmallData::Bucket& saved, const file::FoundBucket& found,
                                    const file::Settings& settings) {
@@ -71,7 +80,7 @@ std::vector<kv::Command> calls_for(const SmallData::Bucket& saved, const file::F
     if (versioning.state != State::Off && present.state != State::Enabled)
         add(file::SetVersioning{name, versioning.state == State::Enabled});
     if (versioning.has_object_lock || present.has_object_lock)
-        add(file::SetObjectLock{name, versioning.retention});
+        add(file::SetObjectLock{name, stronger_of(present.retention, versioning.retention)});
     for (const file::Document& document : saved.settings.documents) {
         const std::string_view now = settings.text_of(document.kind);
         std::string text = text_to_set(document, now, found.created_ms == saved.shown.created_ms);
@@ -92,7 +101,10 @@ port::Task<Result<Answer>> tell_bucket(AdminRunner& admin_runner, std::string bu
                    "the bucket " + bucket + " refuses saved data: " + answer.error().text);
 }
 
-port::Task<Result<void>> load_bucket(AdminRunner& admin_runner, SmallData::Bucket saved) {
+// Returns whether the bucket may get the saved `lifecycle`. One that has existed all the time gets
+// back no rules that its owner has changed or removed, since they may be why files were lost.
+port::Task<Result<bool>> load_bucket(AdminRunner& admin_runner, SmallData::Bucket saved,
+                                     std::string lifecycle) {
     const std::string& name = saved.shown.name;
     const kv::Command search = file::command_of(file::FindBucket{name}),
                       read = file::command_of(file::ReadSettings{name});
@@ -100,7 +112,8 @@ port::Task<Result<void>> load_bucket(AdminRunner& admin_runner, SmallData::Bucke
     const auto settings = CO_TRY(co_await tell_bucket<file::Settings>(admin_runner, name, read));
     for (const auto calls = calls_for(saved, found, settings); const auto& call : calls)
         CO_TRY(co_await tell_bucket<file::Nothing>(admin_runner, name, call));
-    co_return Result<void>();
+    co_return found.created_ms != saved.shown.created_ms ||
+        settings.text_of(file::Document::Kind::Lifecycle) == lifecycle;
 }
 
 // The topic keeps its ID, and so the offsets of other users, unless it has too many partitions.
@@ -133,7 +146,7 @@ port::Task<Result<void>> load_offset(AdminRunner& admin_runner, consumer::Commit
 }  // namespace
 
 port::Task<Result<void>> load_for_restore(AdminRunner& admin_runner, Owner owner, Bytes part) {
-    const auto data = members::decode<SmallData>(part);
+    auto data = members::decode<SmallData>(part);
     if (!data || !is_owned(*data, owner))
         co_return fail(Errc::InvalidArgument, "the body is no saved data of this application");
     std::vector<kv::Command> memos;
@@ -156,7 +169,8 @@ port::Task<Result<void>> load_for_restore(AdminRunner& admin_runner, Owner owner
         CO_TRY(co_await admin_runner.write_facet(std::move(call)));
     }
     for (const SmallData::Bucket& bucket : data->buckets)
-        CO_TRY(co_await load_bucket(admin_runner, bucket));
+        if (!CO_TRY(co_await load_bucket(admin_runner, bucket, data->versions.lifecycle)))
+            data->versions.lifecycle.clear();
     if (const std::string& name = data->versions.bucket; !name.empty()) {
         kv::Command call = file::command_of(data->versions);
         CO_TRY(co_await tell_bucket<file::Nothing>(admin_runner, name, std::move(call)));

@@ -16,8 +16,9 @@ inline std::string restore_mark_of(const std::string& name) { return "asterias-r
 
 // These decide which records a topic deletes, so a restored topic keeps their values, even if it
 // had them from the defaults of its cluster.
-inline constexpr std::string_view kRetentionSettings[] = {"cleanup.policy", "retention.bytes",
-                                                          "retention.ms"};
+inline constexpr std::string_view kRetentionSettings[] = {
+    "cleanup.policy",        "delete.retention.ms", "message.timestamp.type",
+    "min.compaction.lag.ms", "retention.bytes",     "retention.ms"};
 
 struct SmallData {
     struct EtcdKey {

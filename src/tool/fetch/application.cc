@@ -14,8 +14,11 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "core/catalogue/applications.h"
+#include "core/users/kafka.h"
+#include "core/users/mqtt.h"
 #include "core/users/owners/parts.h"
 #include "core/users/owners/sql.h"
+#include "core/users/rabbitmq.h"
 #include "core/users/rules.h"
 #include "edge/shared/api.h"
 #include "facet/chunk/calls.h"
@@ -104,6 +107,8 @@ private:
     Result<> find_in_cluster();
     Result<bool> is_paused_by_operator();
     void leave_names_of_others(users::Table saved, users::Application& owning);
+    void note_restrictions(const users::User& user);
+    Result<> check_denials();
     Result<> find_in_source();
     Result<> check_limits();
     Result<> choose_redis(bool with_limits);
@@ -214,6 +219,38 @@ void ApplicationRestore::leave_names_of_others(users::Table saved, users::Applic
     }
 }
 
+// A new login has all rights to its own data, of which the saved one may have lacked some.
+void ApplicationRestore::note_restrictions(const users::User& user) {
+    const auto carry = [this](auto permission) {
+        if (std::exchange(permission.host, as_) == name_) rules_ += " " + describe(permission);
+    };
+    std::ranges::for_each(user.permissions, carry);
+    std::ranges::for_each(user.topic_permissions, carry);
+    for (const users::MqttRule& rule : user.selectors.front().topics)
+        if (rule.access == users::kAny) rules_ += " " + describe(rule);
+}
+
+// Kafka's ACLs belong to the cluster, so another cluster may lack one that has protected a topic.
+Result<> ApplicationRestore::check_denials() {
+    std::set<users::Acl> lacking = new_owners_->saved.acls;
+    std::erase_if(lacking, [this](const users::Acl& acl) {
+        return !acl.denies || acl.resource != users::Resource::Topic ||
+               std::ranges::none_of(std::views::keys(topics_), [&acl](const std::string& name) {
+                   return acl.is_prefix ? name.starts_with(acl.name)
+                                        : name == acl.name || acl.name == users::kEvery;
+               });
+    });
+    if (lacking.empty() || source_.origin().cluster == cluster_.id()) return {};
+    const HttpAnswer answer = TRY(cluster_.ask_http("GET", "/v1/admin/user?limit=1", ""));
+    const json::Value listed = json::parse_or_null(answer.body);
+    for (const json::Value& line : listed.array("acls"))
+        lacking.erase(TRY(users::parse_acl(users::split_rules(line.text.view()))));
+    for (const users::Acl& acl : lacking)
+        left_out_.push_back("a DENY of Kafka for the topic " + acl.name +
+                            ", which this cluster lacks. Create that ACL first");
+    return {};
+}
+
 Result<> ApplicationRestore::find_in_source() {
     TRY(source_.load(
         {[](std::string_view name) { return name == "@files" || name == "@topics"; }}));
@@ -225,6 +262,7 @@ Result<> ApplicationRestore::find_in_source() {
     rules_ = fmt::format("{} notify={} connections-max={} commands-per-second={}",
                          users::describe_commands(user.selectors.front()), saved_.events,
                          user.connections_max, user.commands_per_second);
+    if (is_new_) note_restrictions(user);
     if (!is_new_ && saved_.is_whole && !live_.is_whole)
         return fail(Errc::Conflict,
                     "the saved application has 16 databases. Run asterias app set " + name_ +
@@ -628,6 +666,7 @@ Result<> ApplicationRestore::run_stage(Stage stage) {
 
 Result<> ApplicationRestore::check() {
     TRY(find_in_source());
+    TRY(check_denials());
     TRY(load());
     TRY(find_names());
     // This changes nothing, and is refused if the cluster takes no writes.

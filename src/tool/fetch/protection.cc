@@ -3,6 +3,7 @@
 #include "base/ascii.h"
 #include "client/console/text.h"
 #include "service/fragment/status.h"
+#include "wire/json/document.h"
 #include "wire/json/json.h"
 #include "wire/json/writer.h"
 
@@ -45,26 +46,51 @@ std::vector<json::Value> as_list(const json::Value& one_or_many) {
                                                         : std::vector{one_or_many};
 }
 
-// Returns the beginnings of the keys whose reading the policy of a bucket denies to somebody.
-std::vector<std::string> denied_prefixes(std::string_view policy) {
+// Some users may not read the keys that begin with `prefix`.
+struct Denial {
+    std::string prefix{};
+    std::set<std::string> principals{};
+    std::string exceptions{};  // the text of NotPrincipal and Condition
+
+    bool covers(const Denial& other) const {
+        return other.prefix.starts_with(prefix) &&
+               (exceptions.empty() || exceptions == other.exceptions) &&
+               (principals.contains("*") || (std::ranges::includes(principals, other.principals) &&
+                                             principals.empty() == other.principals.empty()));
+    }
+};
+
+Denial whom_it_denies(const json::Value& statement) {
+    Denial denial;
+    const json::Value& principal = statement["Principal"];
+    for (const json::Value& one : as_list(principal.has("AWS") ? principal["AWS"] : principal))
+        if (const std::string name = one.text.str(); !name.empty())
+            denial.principals.insert(name.substr(name.rfind('/') + 1));
+    for (const char* member : {"NotPrincipal", "Condition"})
+        if (statement.has(member)) denial.exceptions += json::document_of(statement[member]);
+    return denial;
+}
+
+std::vector<Denial> denials_in(std::string_view policy) {
     const auto reads = [](const json::Value& action) {
         const std::string text = lower_case(action.text.view());
         return text == "s3:getobject" ||
                (text.ends_with('*') &&
                 std::string_view("s3:getobject").starts_with(text.substr(0, text.size() - 1)));
     };
-    std::vector<std::string> all;
+    std::vector<Denial> all;
     for (const json::Value& one : as_list(json::parse_or_null(policy)["Statement"])) {
         if (one.string("Effect") != "Deny") continue;
         if (!one.has("NotAction") && std::ranges::none_of(as_list(one["Action"]), reads)) continue;
-        if (one.has("NotResource")) all.emplace_back();
+        const Denial whole = whom_it_denies(one);
+        if (one.has("NotResource")) all.push_back(whole);
         for (const json::Value& resource : as_list(one["Resource"])) {
             const std::string text = resource.text.str();
             const size_t slash = text.find('/'), wildcard = text.find_first_of("*?$");
             if (wildcard < slash)
-                all.emplace_back();
+                all.push_back(whole);
             else if (slash != text.npos)
-                all.push_back(text.substr(0, wildcard).substr(slash + 1));
+                all.emplace_back(whole).prefix = text.substr(0, wildcard).substr(slash + 1);
         }
     }
     return all;
@@ -74,12 +100,13 @@ std::vector<std::string> denied_prefixes(std::string_view policy) {
 Result<> check_denials(const Job& job, std::string_view saved, std::string_view target) {
     const std::string from = job.name.substr(job.name.find('/') + 1),
                       to = job.as.substr(job.as.find('/') + 1);
-    const std::vector<std::string> covered = denied_prefixes(target);
-    for (const std::string& denied : denied_prefixes(saved)) {
+    const std::vector<Denial> covered = denials_in(target);
+    for (Denial& needed : denials_in(saved)) {
+        const std::string denied = needed.prefix;
         const bool is_within = job.name.ends_with('/') && denied.starts_with(from);
         if (!is_within && !from.starts_with(denied)) continue;
-        const std::string copy = is_within ? to + denied.substr(from.size()) : to;
-        if (std::ranges::none_of(covered, [&](const auto& one) { return copy.starts_with(one); }))
+        const std::string& copy = needed.prefix = is_within ? to + denied.substr(from.size()) : to;
+        if (std::ranges::none_of(covered, [&](const Denial& one) { return one.covers(needed); }))
             return fail(Errc::Conflict,
                         "nothing was changed: the saved policy denies some users " +
                             shown(bucket_in(job.name) + "/" + denied + "*") +
@@ -193,7 +220,7 @@ Result<> Protection::check(const file::StoredBucket& saved) {
     takes_versions_ =
         sets_settings_ && is_whole && (!live_ || policy == closing_policy(kClosedForVersions));
     if (live_ && !sets_settings_) TRY(check_existing(saved, !policy.empty()));
-    if (job_.as != job_.name) {
+    if (job_.as != job_.name || is_other) {
         const std::string before = TRY(saved_policy_of(job_, saved));
         TRY(check_denials(job_, before, sets_settings_ ? before : policy));
     }

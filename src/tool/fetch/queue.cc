@@ -81,7 +81,7 @@ public:
         const bool comes_back = !exists && !job_.is_loaded && job_.as == job_.name;
         const bool is_copy = !job_.is_loaded && job_.as != job_.name;
         if (comes_back && saved.governed) TRY(check_policies(saved));
-        if (comes_back) TRY(check_dead_letters(owner, saved, id->value));
+        if (!job_.is_loaded && !is_copy) TRY(check_dead_letters(owner, saved, id->value));
         if (job_.is_dry_run) return std::move(outcome_);
         if (!exists) TRY(create(is_copy ? without_expiry(saved) : saved));
         if (!exists && is_copy) TRY(check_copy_keeps_messages());

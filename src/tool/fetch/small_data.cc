@@ -246,7 +246,8 @@ Result<> SmallDataReader::add_bucket(const std::string& name, const IsLost& is_l
     part_.buckets.push_back(bucket);
     part_.versions = {.bucket = bucket.shown.name,
                       .ends_versioning = is_final && !stored->is_versioned(),
-                      .lifecycle = std::string(is_final ? saved.text_of(Lifecycle) : "")};
+                      .lifecycle = std::string(
+                          is_final || interim_policy_.empty() ? saved.text_of(Lifecycle) : "")};
     ++count_;
     return flush();
 }

@@ -28,7 +28,7 @@ public:
     Result<> add_etcd_keys(const users::Claim& claim);
     Result<> add_retained(const users::Claim& claim);
     Result<> add_znodes(const users::Claim& claim);
-    // Without `is_lost`, it only prepares for the versions, which no rule may expire. Otherwise it
+    // Without `is_lost`, it only prepares for the versions, and pauses the lifecycle. Otherwise it
     // adds all settings, apart from the notifications for lost targets.
     using IsLost = std::function<Result<bool>(const file::EventTarget&)>;
     Result<> add_bucket(const std::string& name, const IsLost& is_lost);

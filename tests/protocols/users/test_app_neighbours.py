@@ -250,6 +250,31 @@ def test_lifecycle_rules_begin_with_a_pause(node, tmp_path):
     restore(node, tmp_path, "aging")
     poll(lambda: "lifecycle-paused" in operate(node, "why", "--json").stdout, PATIENCE, "the pause")
     assert len(app.s3.get_bucket_lifecycle_configuration(Bucket="aging")["Rules"]) == 1
+    app.s3.delete_bucket_lifecycle(Bucket="aging")
+    restore(node, tmp_path, "aging")
+    lack = code_of(app.s3.get_bucket_lifecycle_configuration, Bucket="aging")
+    assert lack == "NoSuchLifecycleConfiguration"
+
+
+def test_a_newer_default_retention_stays(node, tmp_path):
+    s3, bucket = App(node, "records").s3, {"Bucket": "records"}
+    order(node, "backup", tmp_path)
+    s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
+    rule = {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 30}}
+    lock = {"ObjectLockEnabled": "Enabled", "Rule": rule}
+    s3.put_object_lock_configuration(**bucket, ObjectLockConfiguration=lock)
+    restore(node, tmp_path, "records")
+    assert s3.get_object_lock_configuration(**bucket)["ObjectLockConfiguration"] == lock
+
+
+def test_a_copy_gets_a_login_that_is_as_narrow(node, tmp_path):
+    App(node, "narrow")
+    order(node, "user", "set", "narrow", "--rules", "vhost=narrow,^$,^$,^pub mqtt-deny=a/#")
+    order(node, "backup", tmp_path)
+    order(node, "restore", tmp_path, "--app", "narrow", "--id", "latest", "--as", "slim")
+    with logged_in(node, "root") as root:
+        (line,) = [one for one in root.call("ACL", "LIST") if one.startswith(b"user slim ")]
+    assert b"vhost=slim,^$,^$,^pub" in line and b"mqtt-deny=a/#" in line
 
 
 def test_a_restore_waits_for_another_one(node, tmp_path):

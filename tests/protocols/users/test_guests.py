@@ -173,6 +173,21 @@ def test_a_source_with_a_login_is_imported_only_into_a_cluster_that_demands_one(
         run(*words, "--user", "root", env=os.environ | {"ASTERIAS_PASSWORD": ROOT_PASSWORD}, code=0)
 
 
+def test_an_application_needs_the_denials_of_its_topics(cluster, node, start_cluster, tmp_path):
+    other = start_cluster(nodes=1)
+    for one in cluster, other:
+        close(one)
+        order(one.nodes[0], "app", "create", "shop")
+    with logged_in(node, "root") as client:
+        client.call("TOPIC.CREATE", "shop.pay")
+    store_acl(node, tmp_path, denial := "ann deny read topic literal shop.pay *")
+    order(node, "backup", tmp_path / "store")
+    restore = "restore", tmp_path / "store", "--app", "shop", "--id", "latest", "--yes"
+    assert "DENY" in operate(other.nodes[0], *restore).stderr
+    store_acl(other.nodes[0], tmp_path, denial)
+    order(other.nodes[0], *restore)
+
+
 def test_parts_of_another_cluster_are_restored_only_with_their_protection(
     cluster, node, start_cluster, tmp_path
 ):
