@@ -91,11 +91,11 @@ def test_an_export_fails_with_the_names_of_what_it_lacks(node, apply):
 
 
 def test_a_user_of_redis_gets_other_data_only_by_name(node, apply):
-    apply("user.cache = { password = 'hush-cache', rules = '~* +@all data=redis' }")
-    narrower = "user.cache.rules = '~* +@read'"
-    apply(narrower)
+    user = "user.cache.password = 'hush-cache'\nuser.cache.rules = '%s'"
+    apply(user % "~* +@all data=redis")
+    apply(narrower := user % "~* +@read")
     assert "data=redis" in asterias(node, "user", "list") and apply(narrower) == MATCHES
-    apply("user.cache.rules = '~* +@read data=all'")
+    apply(user % "~* +@read data=all")
     assert "data=redis" not in asterias(node, "user", "list")
 
 
