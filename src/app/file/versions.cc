@@ -115,9 +115,16 @@ Result<bool> destroy_version(FileClient& client, const FileOptions& options,
     return reply.integer != 0 || client.link().was_repeated();
 }
 
-// A date includes its whole second, because listings show only seconds.
+// A date without a fraction includes its whole second, because listings show only seconds.
 Result<int64_t> restore_time_in(const std::string& text) {
-    if (const auto second = s3::parse_iso_date(text)) return *second * 1000 + 999;
+    if (const auto second = s3::parse_iso_date(text)) {
+        const size_t dot = text.find('.');
+        if (dot == text.npos) return *second * 1000 + 999;
+        std::string digits = text.substr(dot + 1);
+        digits.resize(std::min(digits.find_first_not_of("0123456789"), digits.size()));
+        digits.resize(3, '0');
+        return *second * 1000 + std::stoi(digits);
+    }
     const int64_t now_ms = std::chrono::system_clock::now().time_since_epoch() / milliseconds(1);
     if (const auto age_ms = units::millis_of(text); age_ms && std::cmp_less(*age_ms, now_ms))
         return now_ms - static_cast<int64_t>(*age_ms);

@@ -198,6 +198,15 @@ def test_the_command_line_brings_files_back(node: Any, s3: Any, bucket: str) -> 
     asterias(node, "file", "bucket", "drop", bucket)
 
 
+def test_a_restore_heeds_the_fraction_of_its_time(node: Any, s3: Any, bucket: str) -> None:
+    asterias(node, "file", "bucket", "set", bucket, "--versioning", "enabled")
+    put(s3, bucket, "a")
+    written = s3.list_objects_v2(Bucket=bucket)["Contents"][0]["LastModified"]
+    before = (written - datetime.timedelta(milliseconds=1)).isoformat(timespec="milliseconds")
+    told(node, "file", "restore", f"{bucket}/a", "--at", before)
+    assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
+
+
 def test_listings_have_milliseconds(s3: Any, bucket: str) -> None:
     for key in "abcde":
         put(s3, bucket, key)
