@@ -448,6 +448,10 @@ Checked<Reply> create(Store& store, const Request& request) {
     TRY(find_queue(store, request.step.name, {}));  // fails if the queue is exclusive
     Definition& definition = *store.find<Definition>(key_of(Kind::Definition, queue.id));
     if (definition.origin == Origin::Implicit) definition.origin = Origin::Created;
+    // Only the limits among the arguments of AMQP drop the oldest message by default.
+    if (Settings& own = definition.settings; is_new && (request.max_length || request.max_bytes) &&
+                                             !own.has_limit() && !own.has_chosen_overflow)
+        own.overflow = Overflow::Reject;
     change_settings(definition.settings, request);
     govern(store, queue);
     note_use(store, queue);

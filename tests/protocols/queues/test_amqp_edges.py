@@ -151,6 +151,11 @@ def test_a_first_declaration_neither_drops_messages_nor_makes_a_queue_transient(
     assert (shown["durable"], shown["overflow"]) == (1, b"reject-publish")
 
 
+def test_a_limit_of_the_redis_port_rejects_beside_arguments_too(node):
+    surely(node, "QUEUE.CREATE", queue := new_name(), "ARGUMENTS", "{}", "MAXLEN", 2)
+    assert fields(surely(node, "QUEUE.INFO", queue))["overflow"] == b"reject-publish"
+
+
 def test_nobody_peeks_into_an_exclusive_queue(node, channel):
     channel.queue_declare(queue := new_name(), exclusive=True)
     with pytest.raises(Error, match="^LOCKED"):
