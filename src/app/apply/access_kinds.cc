@@ -373,9 +373,10 @@ Result<> store_user(Cluster& cluster, const Change& change) {
     const bool renews_profile = changed.has("password") && profile &&
                                 profile->user == change.name &&
                                 TRY(has_password(cluster, change.name, profile->password, true));
-    if (!rules.empty())
-        TRY(edit_user(cluster, {{"op", change.present ? "set" : "add"}, {"name", change.name}},
-                      {{"rules", rules}}));
+    Values query{{"op", change.present ? "set" : "add"}, {"name", change.name}};
+    for (const Object& bucket : std::views::values(cluster.wanted("bucket")))
+        if (!change.present && bucket["policy"].contains(change.name + '"')) query["adopt"] = "1";
+    if (!rules.empty()) TRY(edit_user(cluster, query, {{"rules", rules}}));
     const Access own = TRY(login());
     // A cluster without users has ignored the given password, unless it is the token of a node.
     const bool is_guest =

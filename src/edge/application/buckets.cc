@@ -78,6 +78,12 @@ bool acl_admits(const file::Settings& settings, const std::string& user) {
     return acl.owner != user && std::ranges::count(acl.grants, user, &policy::Grant::user) > 0;
 }
 
+void add_grants(const std::string& bucket, const file::Settings& settings, const std::string& user,
+                Words& grants) {
+    if (policy_admits(settings, user)) grants.push_back("the policy of the bucket " + bucket);
+    if (acl_admits(settings, user)) grants.push_back("the ACL of the bucket " + bucket);
+}
+
 bool notifies(const file::Bucket& bucket, const file::EventRules& events,
               const std::vector<Claim>& claims) {
     return std::ranges::any_of(
@@ -197,6 +203,20 @@ port::Task<Result<Words>> locked_files(AdminRunner& admin_runner, std::string bu
     co_return locked;
 }
 
+port::Task<Result<Words>> grants_to(AdminRunner& admin_runner, std::string user) {
+    Words grants;
+    file::ListBuckets list;
+    for (bool has_more = !admin_runner.lacks(kv::Facet::Files); has_more;) {
+        const file::Buckets page = CO_TRY(co_await ask_store(admin_runner, list));
+        has_more = page.has_more;
+        for (const file::Bucket& bucket : page.items) {
+            const file::ReadSettings read{list.after = bucket.name};
+            add_grants(bucket.name, CO_TRY(co_await ask_store(admin_runner, read)), user, grants);
+        }
+    }
+    co_return grants;
+}
+
 port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, Owner owner) {
     const std::string& application = owner.name;
     const std::vector<Claim> claims = owner.claims();
@@ -211,10 +231,7 @@ port::Task<Result<OtherBuckets>> other_buckets(AdminRunner& admin_runner, Owner 
             ++found.count;
             const file::ReadSettings read{name};
             const file::Settings settings = CO_TRY(co_await ask_store(admin_runner, read));
-            if (policy_admits(settings, application))
-                found.grants.push_back("the policy of the bucket " + name);
-            if (acl_admits(settings, application))
-                found.grants.push_back("the ACL of the bucket " + name);
+            add_grants(name, settings, application, found.grants);
             if (notifies(page.items[i], page.events[i], claims))
                 found.grants.push_back("the notifications of the bucket " + name);
         }

@@ -105,6 +105,9 @@ port::Task<Result<void>> load_for_restore(AdminRunner& admin_runner, Owner owner
 // Returns a sentence for each of the first versions that a legal hold or a retention keeps.
 port::Task<Result<Words>> locked_files(AdminRunner& admin_runner, std::string bucket, WallTime now);
 
+// Names the policies and the ACLs of buckets that admit this user.
+port::Task<Result<Words>> grants_to(AdminRunner& admin_runner, std::string user);
+
 struct OtherBuckets {
     uint64_t count = 0;
     // The policies and ACLs that admit the application's user, and the rules that send events to

@@ -173,6 +173,20 @@ def test_a_source_with_a_login_is_imported_only_into_a_cluster_that_demands_one(
         run(*words, "--user", "root", env=os.environ | {"ASTERIAS_PASSWORD": ROOT_PASSWORD}, code=0)
 
 
+def test_a_new_user_inherits_no_grant_of_a_bucket(cluster, node):
+    close(cluster)
+    add_user(node, "bob", "--role", "observer")
+    grant = {"Effect": "Allow", "Principal": {"AWS": "bob"}, "Action": "s3:GetObject"}
+    policy = json.dumps({"Statement": [grant | {"Resource": "arn:aws:s3:::pay/*"}]})
+    with logged_in(node, "root") as client:
+        client.call("FILE.CREATE", "pay")
+        client.call("FILE.POLICY", "pay", "SET", policy)
+    order(node, "user", "remove", "bob")
+    done = operate(node, "user", "add", "bob", "--role", "observer", stdin="another")
+    assert done.returncode == REFUSED and "the policy of the bucket pay" in done.stderr
+    add_user(node, "bob", "--role", "observer", "--adopt")
+
+
 def test_an_application_needs_the_denials_of_its_topics(cluster, node, start_cluster, tmp_path):
     other = start_cluster(nodes=1)
     for one in cluster, other:

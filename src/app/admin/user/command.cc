@@ -19,6 +19,7 @@
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 #include "core/users/users.h"
+#include "edge/application/holdings.h"
 #include "edge/shared/users/logins.h"
 #include "edge/shared/users/passes.h"
 #include "facet/rights/check.h"
@@ -244,10 +245,27 @@ std::vector<std::string> leave_out_of_import(const AdminTarget& target, users::C
     return sentences;
 }
 
+// Buckets refer to users by name, so a new user would inherit the rights of a removed one.
+port::Task<Result<>> expect_no_grants(const AdminTarget& target, std::string name) {
+    edge::Gateway* gateway = target.gateway();
+    if (!gateway || target.guard.directory()->find(name)) co_return Result<>();
+    edge_application::AdminRunner admin_runner(*gateway, target.user);
+    const auto grants = co_await edge_application::grants_to(admin_runner, name);
+    if (grants && grants->empty()) co_return Result<>();
+    co_return fail(Errc::Conflict,
+                   grants
+                       ? "the new user would get rights from " + join_first(*grants, kNamesShown) +
+                             ". Remove its name there, or add --adopt"
+                       : "the buckets may give rights to this name, and cannot be read: " +
+                             grants.error().context + ". To add the user anyway, add --adopt");
+}
+
 AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
     auto change = change_of(arguments);
     if (!change) co_return fail(Errc::InvalidArgument, change.error().context);
     const std::string op = arguments.op();
+    if (op == "add" && !arguments.flag("adopt"))
+        CO_TRY(co_await expect_no_grants(target, arguments.text("name")));
     change->demotes_guests = op == "add" || op == "import";
     admin::UserChange reply{.name = arguments.text("name")};
     change->is_import = op == "import";
@@ -738,6 +756,9 @@ AdminCommand user_command() {
         .type = Type::Flag,
         .help = "Replace the user's passwords with one from standard input",
         .local = true};
+    const Parameter adopt{.name = "adopt",
+                          .type = Type::Flag,
+                          .help = "Add the user although policies or ACLs of buckets name it"};
     const Parameter login{.name = "login",
                           .type = Type::Switch,
                           .help = "Enable the user",
@@ -750,8 +771,8 @@ AdminCommand user_command() {
         .patience = seconds(120),
         .operations = {
             user_change("add", "Store a new user; its password is read from standard input",
-                        "add shop --role writer --keys 'shop:*'", user_parameters({no_password}),
-                        run_change),
+                        "add shop --role writer --keys 'shop:*'",
+                        user_parameters({no_password, adopt}), run_change),
             user_change("set", "Change a user; the change applies at once on all nodes",
                         "set shop --commands-per-second 5000",
                         user_parameters({new_password, login}), run_change),
