@@ -271,7 +271,9 @@ def test_a_queue_comes_back_only_after_the_target_of_its_dead_letters(
         told(new, *restore, queue)
 
 
-@pytest.mark.parametrize("what", ["--topic shop.log --without-users", "--app shop --id latest --yes"])
+@pytest.mark.parametrize(
+    "what", ["--topic shop.log --without-users", "--app shop --id latest --yes"]
+)
 @pytest.mark.parametrize("changed", ["old", "new"])
 def test_a_topic_keeps_the_retention_that_it_had_from_its_cluster(
     start_cluster, tmp_path, changed, what

@@ -5,5 +5,6 @@ module(SEES_NODE
             proto/resp runtime/epoll service/node/identity
             service/backup service/cluster service/site service/stream
             client/console client client/tls app/config facet/rights
-            proto/http edge/application edge/shared service/fragment facet/sql facet/topic service/names tool/transfer
+            proto/http edge/application edge/shared service/fragment facet/sql facet/topic
+            service/names tool/transfer
        HEAVY fmt::fmt)

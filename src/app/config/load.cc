@@ -393,8 +393,8 @@ std::string document() {
         "- A node reloads the settings marked *SIGHUP* when it receives that signal. Only a\n"
         "  restart can turn TLS on or off, remove `tls-client-ca`, or remove the last user.\n"
         "- The Redis command `CONFIG GET` shows all settings. `CONFIG SET` changes a setting that\n"
-        "  is marked `CONFIG SET`. A setting that Redis has too changes on all nodes, and any other\n"
-        "  only on the node that receives the command, until its next restart or SIGHUP.\n";
+        "  is marked `CONFIG SET`. A setting that Redis has too changes on all nodes, and any\n"
+        "  other only on the node that receives the command, until its next restart or SIGHUP.\n";
     const char* group = "";
     for (const Row& row : rows()) {
         if (std::string_view(group) != row.group) {

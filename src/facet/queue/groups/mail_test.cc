@@ -87,10 +87,12 @@ TEST_F(TwoGroups, ARetrySendsADeadLetterBackToAnotherGroup) {
 }
 
 TEST_F(TwoGroups, AnUnchangedCreationReachesTheHomeOfAQueueThatExpires) {
-    place("q");
     const auto create = [this] {
-        owner.store.run(command_of(Call::Create, {Bytes::literal("q"), Bytes::literal("ARGUMENTS"),
-                                                  Bytes::literal(R"({"x-expires":60000})")}));
+        kv::Command command =
+            command_of(Call::Create, {Bytes::literal("q"), Bytes::literal("ARGUMENTS"),
+                                      Bytes::literal(R"({"x-expires":60000})")});
+        command.number2 = kRouted - 1;  // the cluster has one group
+        owner.store.run(command);
     };
     create();
     exchange();
