@@ -241,7 +241,7 @@ WALKS = {
         [TOPIC],
         "topic describe NAME",
         "NAME",
-        TOPIC_SAMPLES | {"--unset max.message.bytes": "max.message.bytes"},
+        TOPIC_SAMPLES | {"--unset max.message.bytes": "max.message.bytes own_settings"},
         drifting="logs",
     ),
     "topic create": Walk(
