@@ -15,8 +15,8 @@ struct NarrowedPolicy {
     std::string text{};
     std::vector<std::string> revoked{}, kept{};  // the statements in which it differs from `saved`
 };
-// Returns a policy that admits nobody whom one of the two refuses. It has the denials of both, and
-// the grants of `saved`. With `drops_grants`, it has only those that `present` has too.
+// Returns a policy with the denials of both policies, and the grants of `saved`. With
+// `drops_grants`, it keeps only the grants that `present` has too.
 NarrowedPolicy narrowed(std::string_view saved, std::string_view present, bool drops_grants);
 
 class SmallDataReader {
